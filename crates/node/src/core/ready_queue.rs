@@ -69,8 +69,8 @@ impl ReadyQueue {
     /// Returns the messages that can be sent, now that membership changes up to `change` are in
     /// force and `term` is durable.
     ///
-    /// A response to the leader of an earlier term is dropped: this member has left that term, and
-    /// may have said so already.
+    /// A response to a leader or a candidate of an earlier term is dropped: this member has left that
+    /// term, and may have said so already.
     pub(super) fn release(&mut self, change: LogIndex, term: Term) -> Vec<PeerMessage> {
         let mut messages = Vec::new();
         while let Some(pending) =
@@ -79,17 +79,20 @@ impl ReadyQueue {
             let current = pending
                 .messages
                 .into_iter()
-                .filter(|message| message.term >= term || !is_response_to_leader(&message.body));
+                .filter(|message| message.term >= term || !is_response(&message.body));
             messages.extend(current);
         }
         messages
     }
 }
 
-fn is_response_to_leader(body: &PeerBody) -> bool {
+fn is_response(body: &PeerBody) -> bool {
     matches!(
         body,
-        PeerBody::Accepted { .. } | PeerBody::Rejected { .. } | PeerBody::HeartbeatResponse { .. }
+        PeerBody::Accepted { .. }
+            | PeerBody::Rejected { .. }
+            | PeerBody::HeartbeatResponse { .. }
+            | PeerBody::VoteResponse { .. }
     )
 }
 
@@ -111,27 +114,36 @@ mod tests {
 
     /// covers: P-M-02
     #[test]
-    fn a_response_to_the_leader_of_an_earlier_term_is_dropped() {
-        let accepted = |term| PeerMessage {
-            from: MemberId(3),
-            to: MemberId(1),
-            term: Term(term),
-            body: PeerBody::Accepted {
-                index: LogIndex(416),
-                commit: LogIndex(414),
-            },
+    fn a_response_of_an_earlier_term_is_dropped() {
+        let accepted = PeerBody::Accepted {
+            index: LogIndex(416),
+            commit: LogIndex(414),
         };
-        let mut queue = ReadyQueue::default();
-        queue.push(PendingReady {
-            number: 1,
-            sync: false,
-            hard_state: None,
-            snapshot: None,
-            messages: vec![accepted(6), accepted(7)],
-            after_change: LogIndex(413),
-        });
-        assert_eq!(queue.settle(|_| {}), Some(1));
-        assert_eq!(queue.release(LogIndex(412), Term(7)), []);
-        assert_eq!(queue.release(LogIndex(413), Term(7)), [accepted(7)]);
+        let vote = PeerBody::VoteResponse {
+            pre: false,
+            granted: true,
+            commit: LogIndex::ZERO,
+            commit_term: Term(0),
+        };
+        for body in [accepted, vote] {
+            let response = |term| PeerMessage {
+                from: MemberId(3),
+                to: MemberId(1),
+                term: Term(term),
+                body: body.clone(),
+            };
+            let mut queue = ReadyQueue::default();
+            queue.push(PendingReady {
+                number: 1,
+                sync: false,
+                hard_state: None,
+                snapshot: None,
+                messages: vec![response(6), response(7)],
+                after_change: LogIndex(413),
+            });
+            assert_eq!(queue.settle(|_| {}), Some(1));
+            assert_eq!(queue.release(LogIndex(412), Term(7)), []);
+            assert_eq!(queue.release(LogIndex(413), Term(7)), [response(7)]);
+        }
     }
 }
