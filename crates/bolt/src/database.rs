@@ -1,8 +1,10 @@
 //! An open database file.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use bytes::Bytes;
+use ferrod_env::files::DropBehind;
 
 use crate::bucket::{Bucket, Buckets};
 use crate::elements::Elements;
@@ -23,6 +25,7 @@ const PAGE_BYTES_MAX: u32 = 1 << 24;
 pub struct Database {
     file: FileBytes,
     meta: Meta,
+    drop_behind: Option<Arc<DropBehind>>,
 }
 
 impl Database {
@@ -53,7 +56,21 @@ impl Database {
                 expected,
             });
         }
-        Ok(Database { file, meta })
+        Ok(Database {
+            file,
+            meta,
+            drop_behind: None,
+        })
+    }
+
+    /// Reports each page that is read from now on, as one of the readers of `drop_behind`. This is
+    /// for a database whose entries are read only once.
+    #[must_use]
+    pub fn with_drop_behind(self, drop_behind: Arc<DropBehind>) -> Database {
+        Database {
+            drop_behind: Some(drop_behind),
+            ..self
+        }
     }
 
     /// Length of the database in bytes. The file may be longer.
@@ -122,6 +139,9 @@ impl Database {
             1 => first,
             _ => self.pages(page, count)?,
         };
+        if let Some(drop_behind) = &self.drop_behind {
+            drop_behind.on_read(page * u64::from(self.meta.page_bytes), bytes.len() as u64);
+        }
         Ok((header, bytes))
     }
 

@@ -39,3 +39,4 @@ pub mod writer;
 pub use bucket::{Bucket, Buckets, Entries};
 pub use database::Database;
 pub use error::{Error, Fault};
+pub use ferrod_env::files::DropBehind;

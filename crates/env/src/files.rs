@@ -9,12 +9,14 @@ mod access;
 #[cfg_attr(target_os = "linux", path = "files/linux.rs")]
 #[cfg_attr(not(target_os = "linux"), path = "files/plain.rs")]
 mod blocks;
+mod drop_behind;
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io;
 use std::path::Path;
 
 pub(crate) use access::{read_at, write_at};
+pub use drop_behind::DropBehind;
 
 /// Options with which new files or directories can be used by their owner only.
 ///

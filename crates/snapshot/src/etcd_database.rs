@@ -5,9 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::Path;
+use std::sync::Arc;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
-use ferrod_bolt::Database;
+use ferrod_bolt::{Database, DropBehind};
 use ferrod_mvcc::backend::Backend;
 use ferrod_mvcc::{Bucket, EntryId, Import, KeyValue, RecordKey, Revision};
 
@@ -83,6 +84,13 @@ impl EtcdDatabase {
             database,
             small_rows,
         })
+    }
+
+    /// Makes [`EtcdDatabase::import`] one of the readers of `drop_behind`.
+    #[must_use]
+    pub fn with_drop_behind(self, drop_behind: Arc<DropBehind>) -> EtcdDatabase {
+        let database = self.database.with_drop_behind(drop_behind);
+        EtcdDatabase { database, ..self }
     }
 
     /// Length of the database in bytes.

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io;
+use std::num::NonZero;
 use std::path::Path;
 
 use rustix::fs::{
@@ -18,6 +19,15 @@ pub(super) fn reserve(file: &File, offset: u64, bytes: u64) -> io::Result<()> {
 
 pub(super) fn drop_cache(file: &File) -> io::Result<()> {
     Ok(fadvise(file, 0, None, Advice::DontNeed)?)
+}
+
+pub(super) fn drop_cached_range(file: &File, offset: u64, bytes: u64) -> io::Result<()> {
+    Ok(fadvise(
+        file,
+        offset,
+        NonZero::new(bytes),
+        Advice::DontNeed,
+    )?)
 }
 
 pub(super) fn exchange(one: &Path, other: &Path) -> io::Result<bool> {

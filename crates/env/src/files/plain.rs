@@ -12,6 +12,10 @@ pub(super) fn drop_cache(_: &File) -> io::Result<()> {
     Ok(())
 }
 
+pub(super) fn drop_cached_range(_: &File, _offset: u64, _bytes: u64) -> io::Result<()> {
+    Ok(())
+}
+
 pub(super) fn exchange(_one: &Path, _other: &Path) -> io::Result<bool> {
     Ok(false)
 }

@@ -10,9 +10,10 @@ use std::thread::ScopedJoinHandle;
 
 use ferrod_config::{BootstrapError, InitialCluster, InitialMember, MemberUrl, Scheme};
 use ferrod_env::RealDisk;
+use ferrod_env::files::DropBehind;
 use ferrod_mvcc::EntryId;
 use ferrod_raftlog::{DurableLog, Identity, WalOptions, mark_newcomer};
-use ferrod_snapshot::{BackupVerifier, Error as BackupError, Imported};
+use ferrod_snapshot::{BackupVerifier, Error as BackupError, EtcdDatabase, Imported};
 use serde_json::json;
 
 use crate::cli::SnapshotRestore;
@@ -53,19 +54,7 @@ pub(in crate::command) fn run(
     let terminal = &mut *session.terminal;
     terminal.complain(console("restoring snapshot", &places))?;
     let bump = args.bump_revision;
-    // The checksum takes as long as the copy, and what was copied disappears if it is wrong.
-    let (verified, imported) = std::thread::scope(|scope| {
-        let verifying = (!args.skip_hash_check).then(|| scope.spawn(|| verify(path)));
-        let imported = copy(path, &new, bump, terminal);
-        (verifying.map(ScopedJoinHandle::join), imported)
-    });
-    // First, because a damaged file may also be the reason why the copy failed.
-    match verified {
-        Some(Ok(verified)) => verified?,
-        Some(Err(panic)) => std::panic::resume_unwind(panic),
-        None => {}
-    }
-    let imported = imported?;
+    let imported = verify_and_copy(path, &new, &args, terminal)?;
     if bump > 0 {
         report_bump(imported.revision, bump, terminal)?;
     }
@@ -83,14 +72,40 @@ pub(in crate::command) fn run(
     Ok(terminal.complain(console("restored snapshot", &places))?)
 }
 
+/// Copies a backup while another thread verifies it. The checksum takes as long as the copy, and
+/// what was copied disappears if it is wrong.
+fn verify_and_copy(
+    path: &Path,
+    new: &NewDataDir,
+    args: &SnapshotRestore,
+    terminal: &mut Terminal<'_>,
+) -> Result<Imported, Error> {
+    let readers = if args.skip_hash_check { 1 } else { 2 };
+    let drop_behind = DropBehind::new(path, readers);
+    let drop_behind = Arc::new(drop_behind.map_err(|error| files::system("open", path, &error))?);
+    let (verified, imported) = std::thread::scope(|scope| {
+        let verifying = (!args.skip_hash_check).then(|| scope.spawn(|| verify(path, &drop_behind)));
+        let imported = import::open(path).and_then(|database| {
+            let database = database.with_drop_behind(Arc::clone(&drop_behind));
+            copy(database, new, args.bump_revision, terminal)
+        });
+        (verifying.map(ScopedJoinHandle::join), imported)
+    });
+    // First, because a damaged file may also be the reason why the copy failed.
+    match verified {
+        Some(Ok(verified)) => verified.and(imported),
+        Some(Err(panic)) => std::panic::resume_unwind(panic),
+        None => imported,
+    }
+}
+
 /// Copies the database of a backup into the store of a new member.
 fn copy(
-    path: &Path,
+    mut database: EtcdDatabase,
     new: &NewDataDir,
     bump: u64,
     terminal: &mut Terminal<'_>,
 ) -> Result<Imported, Error> {
-    let mut database = import::open(path)?;
     // The first entries of the log add the members of the new cluster.
     database.remove_members();
     import::import(
@@ -107,17 +122,20 @@ fn copy(
 /// # Errors
 /// [`Error::Failed`] in the words of etcdutl, also if there is none: a copy of a running database
 /// may be incomplete.
-fn verify(path: &Path) -> Result<(), Error> {
+fn verify(path: &Path, drop_behind: &DropBehind) -> Result<(), Error> {
     /// Few enough to be still in the processor's cache when they are hashed.
     const STEP_BYTES: usize = 128 << 10;
     let failed = |error| files::system("read", path, &error);
     let mut file = File::open(path).map_err(|error| files::system("open", path, &error))?;
     let (mut verifier, mut buffer) = (BackupVerifier::new(), vec![0; STEP_BYTES]);
+    let mut offset = 0;
     loop {
         let bytes = file.read(&mut buffer).map_err(failed)?;
         if bytes == 0 {
             break;
         }
+        drop_behind.on_read(offset, bytes as u64);
+        offset += bytes as u64;
         verifier.feed(&buffer[..bytes]);
     }
     verifier.finish().map_err(|error| {
