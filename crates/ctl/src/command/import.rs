@@ -21,7 +21,7 @@ pub(super) fn open(path: &Path) -> Result<EtcdDatabase, Error> {
 }
 
 /// Copies the database into a new store in `member_dir`, and opens that as the server will, which
-/// checks every row.
+/// checks every row. After an error the caller must delete the store.
 ///
 /// `applied` is the last log entry whose effect the store has.
 pub(super) fn import(
@@ -32,7 +32,12 @@ pub(super) fn import(
     terminal: &mut Terminal<'_>,
 ) -> Result<Imported, Error> {
     let failed = |error: &dyn std::error::Error| Error::Failed(chain(error));
-    let (size, options) = (database.size(), LmdbOptions::for_quota(database.size()));
+    let size = database.size();
+    let options = LmdbOptions {
+        // Opening the store reads them all, and once is enough.
+        verifies_received_keys: false,
+        ..LmdbOptions::for_quota(size)
+    };
     let backend = Lmdb::open(&member_dir.join("db"), options).map_err(|error| failed(&error))?;
     let backend: Arc<dyn Backend> = Arc::new(backend);
     let mut progress = terminal.progress("copied", size);

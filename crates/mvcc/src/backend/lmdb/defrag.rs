@@ -93,7 +93,7 @@ fn rewrite(lmdb: &Lmdb, next: GenerationNumber) -> Result<(), Error> {
         copy.step()?;
         copy.replay(lmdb.writer.lock().take_recorded()?)?;
     }
-    verify(&copy.target)?;
+    verify(&copy.target, WalkPosition::default())?;
     // A restart may return to the previous transaction, which must have all rows too.
     copy.target.commit_unchanged()?;
     for _ in 0..CATCH_UPS_MAX {

@@ -19,6 +19,11 @@ pub struct LmdbOptions {
     pub read_ahead: bool,
     /// Whether the store may be on a network file system. LMDB does not support this.
     pub remote_allowed: bool,
+    /// Whether the rows of keys in a received snapshot are read back before it counts as complete.
+    ///
+    /// Opening a key space verifies them too, but only after the snapshot has replaced the state in
+    /// use. So turn this off only for a new store, which is deleted if it cannot be opened.
+    pub verifies_received_keys: bool,
 }
 
 const GIB: u64 = 1 << 30;
@@ -35,6 +40,7 @@ impl LmdbOptions {
             readers_max: 1024,
             read_ahead: true,
             remote_allowed: false,
+            verifies_received_keys: true,
         }
     }
 }

@@ -17,9 +17,10 @@ use super::generation::{Appends, Generation, Syncs};
 use super::pages::Age;
 use super::read_txn::LmdbReadTxn;
 use super::verify::verify;
+use super::walk::WalkPosition;
 use super::{Lmdb, Writer};
 use crate::Error;
-use crate::backend::{Incoming, Prepare, WriteBatch};
+use crate::backend::{Bucket, Incoming, Prepare, WriteBatch};
 
 /// Number of batches that may wait for the next sync. More would fill the page cache, and writes of
 /// the store in use would wait for them.
@@ -74,6 +75,7 @@ struct Receiving {
     target: Option<Arc<Generation>>,
     syncer: Syncer,
     scratch: Vec<u8>,
+    verifies_keys: bool,
     _slot: Slot,
 }
 
@@ -88,6 +90,7 @@ pub(super) fn begin(lmdb: &Lmdb, number: u64) -> Result<Box<dyn Incoming>, Error
         syncer: Syncer::start(Arc::clone(&target))?,
         target: Some(target),
         scratch: Vec::new(),
+        verifies_keys: lmdb.options.verifies_received_keys,
         _slot: slot,
     }))
 }
@@ -111,7 +114,11 @@ impl Incoming for Receiving {
         target.commit_unchanged()?;
         // The last sync runs while the rows are read back.
         self.syncer.written()?;
-        verify(&target)?;
+        let mut unverified = WalkPosition::default();
+        if !self.verifies_keys {
+            unverified.skip(Bucket::Key);
+        }
+        verify(&target, unverified)?;
         self.syncer.stop()?;
         target.sync()?;
         let target = Arc::into_inner(target).expect("the read_txns of the verification are gone");

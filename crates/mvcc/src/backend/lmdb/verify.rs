@@ -52,9 +52,11 @@ impl Lmdb {
     }
 }
 
-/// Verifies a generation to which nothing is written meanwhile.
-pub(super) fn verify(generation: &Arc<Generation>) -> Result<(), Error> {
-    let mut position = WalkPosition::default();
+/// Verifies the rows after `position` in a generation to which nothing is written meanwhile.
+pub(super) fn verify(
+    generation: &Arc<Generation>,
+    mut position: WalkPosition,
+) -> Result<(), Error> {
     while !position.is_end() {
         verify_step(&mut position, Arc::clone(generation))?;
     }

@@ -38,6 +38,11 @@ pub(super) struct Visited {
 }
 
 impl WalkPosition {
+    /// Leaves out the rows of a bucket.
+    pub(super) fn skip(&mut self, bucket: Bucket) {
+        self.buckets[bucket as usize] = Reached::Everything;
+    }
+
     /// Returns whether the walk has passed the place of a row.
     pub(super) fn covers(&self, bucket: Bucket, key: &[u8]) -> bool {
         match &self.buckets[bucket as usize] {

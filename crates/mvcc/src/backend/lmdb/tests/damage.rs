@@ -1,7 +1,11 @@
 //! Damaged files.
 
+use std::io::Write as _;
+
 use super::*;
 use crate::backend::conformance::{Model, delete};
+use crate::revision::encode_revision;
+use crate::{KeySpace, KeySpaceOptions, Revision};
 
 /// Returns a closed store with rows, and its data file.
 fn closed(rows: u32) -> (TempDir, PathBuf) {
@@ -27,7 +31,51 @@ fn flip_in_values(data: &Path) {
         }
     }
     assert!(found > 0);
-    fs::write(data, bytes).unwrap();
+    // Without truncating the file, which may be mapped.
+    let mut file = fs::File::options().write(true).open(data).unwrap();
+    file.write_all(&bytes).unwrap();
+}
+
+/// Receives snapshot 9 with one row, which is damaged before the snapshot is finished.
+fn receive_damaged(bucket: Bucket, verifies_received_keys: bool) -> (OnDisk, Result<(), Error>) {
+    let directory = tempfile::tempdir().unwrap();
+    let options = LmdbOptions {
+        verifies_received_keys,
+        ..LmdbOptions::default()
+    };
+    let lmdb = Lmdb::open(directory.path(), options).unwrap();
+    let key = encode_revision(Revision { main: 2, sub: 0 });
+    let ops = vec![put(bucket, &key, b"<the value of a row>")];
+    let mut incoming = lmdb.receive(9).unwrap();
+    incoming.write(&WriteBatch { ops }).unwrap();
+    flip_in_values(&directory.path().join("9.received.tmp").join("data.mdb"));
+    let finished = incoming.finish();
+    (OnDisk { lmdb, directory }, finished)
+}
+
+fn is_wrong_checksum(error: Option<Error>) -> bool {
+    matches!(error, Some(Error::Corrupt { reason, .. }) if reason == "checksum does not match")
+}
+
+// covers: D-06
+#[test]
+fn a_received_snapshot_with_a_damaged_row_is_deleted() {
+    for (bucket, verifies_keys) in [(Bucket::Key, true), (Bucket::Lease, false)] {
+        let (store, finished) = receive_damaged(bucket, verifies_keys);
+        assert!(is_wrong_checksum(finished.err()));
+        assert_eq!(directories(store.directory.path()), ["1"]);
+    }
+}
+
+// covers: D-06
+#[test]
+fn keys_that_were_received_unverified_are_verified_when_they_are_opened() {
+    let (store, finished) = receive_damaged(Bucket::Key, false);
+    finished.unwrap();
+    store.lmdb.install(9, &mut |_| Ok(())).unwrap();
+    let options = KeySpaceOptions::default();
+    let opened = KeySpace::open(Arc::new(store.lmdb), options, &mut |_| {});
+    assert!(is_wrong_checksum(opened.err()));
 }
 
 // covers: D-06
