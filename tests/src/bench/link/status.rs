@@ -5,7 +5,7 @@
 //! bytes. Every other block is decoded, because it may change the table, and the cache is cleared.
 
 use anyhow::{Context, Result};
-use loona_hpack::Decoder;
+use httlib_hpack::Decoder;
 
 /// The information about a call in a header block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub(super) struct StatusReader {
 impl StatusReader {
     pub(super) fn new() -> Self {
         Self {
-            decoder: Decoder::new(),
+            decoder: Decoder::default(),
             known: Vec::new(),
         }
     }
@@ -37,19 +37,14 @@ impl StatusReader {
         if let Some((_, status)) = self.known.iter().find(|(bytes, _)| bytes == block) {
             return Ok(*status);
         }
-        let mut status = Status::Absent;
-        self.decoder
-            .decode_with_cb(block, |name, value| {
-                if name[..] == *b"grpc-status" {
-                    status = if value[..] == *b"0" {
-                        Status::Good
-                    } else {
-                        Status::Bad
-                    };
-                }
-            })
-            .map_err(|error| anyhow::anyhow!("{error:?}"))
-            .context("decode a header block")?;
+        let mut headers = Vec::new();
+        let decoded = self.decoder.decode(&mut block.to_vec(), &mut headers);
+        decoded.context("decode a header block")?;
+        let status = match headers.iter().rfind(|(name, ..)| name == b"grpc-status") {
+            Some((_, value, _)) if value == b"0" => Status::Good,
+            Some(_) => Status::Bad,
+            None => Status::Absent,
+        };
         if leaves_table(block) {
             self.known.push((block.to_vec(), status));
         } else {
