@@ -123,7 +123,7 @@ impl Link {
             authority: format!("127.0.0.1:{port}"),
             table: HeaderTable::default(),
             statuses: StatusReader::new(),
-            input: Vec::with_capacity(256 * 1024),
+            input: Vec::new(),
             output,
             written: 0,
             next_stream: 1,

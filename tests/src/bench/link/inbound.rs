@@ -102,7 +102,6 @@ impl Link {
         }
         self.input = input;
         self.input.drain(..at);
-        self.input.reserve(256 * 1024);
         Ok(())
     }
 

@@ -1,6 +1,6 @@
 //! The socket of a connection, with or without TLS.
 
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
@@ -11,6 +11,9 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, SignatureScheme};
 use tokio::io::{AsyncReadExt as _, Interest};
 use tokio::net::TcpStream;
+
+/// Space for one read without TLS, which may have many responses.
+const READ_BYTES: usize = 256 << 10;
 
 /// The address at which a member listens on this machine.
 #[derive(Debug, Clone)]
@@ -107,6 +110,7 @@ impl Socket {
     /// Safe to drop while waiting.
     pub(super) async fn read(&mut self, input: &mut Vec<u8>) -> Result<usize> {
         let Some(tls) = &mut self.tls else {
+            input.reserve(READ_BYTES);
             return self.tcp.read_buf(input).await.context("read");
         };
         loop {
@@ -181,6 +185,11 @@ impl Read for Records<'_> {
 impl Write for Records<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.try_write(bytes)
+    }
+
+    /// Without this, each record would be a system call and a packet.
+    fn write_vectored(&mut self, records: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.0.try_write_vectored(records)
     }
 
     fn flush(&mut self) -> io::Result<()> {
