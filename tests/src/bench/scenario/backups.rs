@@ -20,42 +20,89 @@ use crate::{backups, binaries};
 
 /// Puts per second: few, so that they do not fill the processor.
 const RATE: f64 = 1_000.0;
+/// Backups and idle times take turns, because the latency of a disk changes within a minute.
+const ROUNDS: u32 = 5;
 
 pub(super) async fn save(target: &Target, keys: u64) -> Result<Vec<Measure>> {
-    let seconds = Duration::from_secs_f64(target.size.seconds);
-    let cpu_us = || Ok::<_, anyhow::Error>(usage_of_all(&target.pids())?.cpu_us);
-    let mut idle_cpu_us = 0;
-    let idle = puts_beside(target, keys, async {
-        let used = cpu_us()?;
-        tokio::time::sleep(seconds).await;
-        idle_cpu_us = cpu_us()? - used;
-        Ok(())
-    });
-    let idle = idle.await?.p99()?;
-    let (mut bytes, mut beside_cpu_us, mut took) = (0, 0, Duration::ZERO);
-    let beside = puts_beside(target, keys, async {
-        let used = cpu_us()?;
-        let port = target.port();
-        // The thread that measures the puts must not be busy with the bytes of a backup.
-        let reading = tokio::task::spawn_blocking(move || read_backups(port, seconds));
-        (bytes, took) = reading.await??;
-        beside_cpu_us = cpu_us()? - used;
-        Ok(())
-    });
-    let beside = beside.await?.p99()?;
-    let megabytes = bytes as f64 / 1e6;
-    let puts_cpu_us = idle_cpu_us as f64 * took.as_secs_f64() / seconds.as_secs_f64();
+    let mut rounds = Vec::new();
+    for _ in 0..ROUNDS {
+        rounds.push(Round::run(target, keys).await?);
+    }
+    let median = |of: fn(&Round) -> f64| {
+        let mut values: Vec<f64> = rounds.iter().map(of).collect();
+        values.sort_by(f64::total_cmp);
+        values[values.len() / 2]
+    };
+    let longest = |of: fn(&Round) -> f64| rounds.iter().map(of).fold(0.0, f64::max);
     Ok(vec![
-        measure("throughput", "MB/s", megabytes / took.as_secs_f64()),
-        measure("put p99, idle", "µs", idle),
-        measure("put p99", "µs", beside),
-        measure("put p99 to idle", "×", beside / idle),
+        measure("throughput", "MB/s", median(|round| round.throughput)),
+        measure("put p99, idle", "µs", median(|round| round.idle.p99())),
+        measure("put p99", "µs", median(|round| round.beside.p99())),
+        measure(
+            "put p99 to idle",
+            "×",
+            median(|round| round.beside.p99() / round.idle.p99()),
+        ),
+        // A median would hide a stall.
+        measure(
+            "longest put, idle",
+            "ms",
+            longest(|round| round.idle.longest_ms()),
+        ),
+        measure(
+            "longest put",
+            "ms",
+            longest(|round| round.beside.longest_ms()),
+        ),
         measure(
             "cpu per MB, without puts",
             "µs",
-            (beside_cpu_us as f64 - puts_cpu_us) / megabytes,
+            median(|round| round.cpu_us_per_megabyte),
         ),
     ])
+}
+
+/// Puts beside backups, and then for the same time without.
+struct Round {
+    beside: PutsBeside,
+    idle: PutsBeside,
+    /// In MB/s.
+    throughput: f64,
+    cpu_us_per_megabyte: f64,
+}
+
+impl Round {
+    async fn run(target: &Target, keys: u64) -> Result<Round> {
+        let time_min = Duration::from_secs_f64(target.size.seconds) / ROUNDS;
+        let cpu_us = || Ok::<_, anyhow::Error>(usage_of_all(&target.pids())?.cpu_us);
+        let (mut bytes, mut took) = (0, Duration::ZERO);
+        let (mut beside_cpu_us, mut idle_cpu_us) = (0, 0);
+        let beside = puts_beside(target, keys, async {
+            let (used, port) = (cpu_us()?, target.port());
+            // The thread that measures the puts must not be busy with the bytes of a backup.
+            let reading = tokio::task::spawn_blocking(move || read_backups(port, time_min));
+            (bytes, took) = reading.await??;
+            beside_cpu_us = cpu_us()? - used;
+            Ok(())
+        });
+        let beside = beside.await?;
+        let idle = puts_beside(target, keys, async {
+            let used = cpu_us()?;
+            tokio::time::sleep(took).await;
+            idle_cpu_us = cpu_us()? - used;
+            Ok(())
+        });
+        let idle = idle.await?;
+        let refused = beside.refused + idle.refused;
+        ensure!(refused == 0, "{refused} puts were refused");
+        let megabytes = bytes as f64 / 1e6;
+        Ok(Round {
+            beside,
+            idle,
+            throughput: megabytes / took.as_secs_f64(),
+            cpu_us_per_megabyte: (beside_cpu_us as f64 - idle_cpu_us as f64) / megabytes,
+        })
+    }
 }
 
 /// Reads backups for this time, at least a whole one. Returns the number of bytes and the duration.
@@ -83,9 +130,12 @@ pub(super) struct PutsBeside {
 
 impl PutsBeside {
     /// The 99th percentile in microseconds.
-    fn p99(&self) -> Result<f64> {
-        ensure!(self.refused == 0, "{} puts were refused", self.refused);
-        Ok(self.latencies.value_at_quantile(0.99) as f64 / 1e3)
+    pub(super) fn p99(&self) -> f64 {
+        self.latencies.value_at_quantile(0.99) as f64 / 1e3
+    }
+
+    pub(super) fn longest_ms(&self) -> f64 {
+        self.latencies.max() as f64 / 1e6
     }
 }
 
