@@ -20,24 +20,38 @@ pub(super) async fn stall(target: &Target, keys: u64) -> Result<Vec<Measure>> {
         tokio::time::sleep(seconds).await;
         Ok(())
     });
-    let idle = idle.await?.latencies.max();
+    let idle = idle.await?;
     let mut took = Duration::ZERO;
     let beside = puts_beside(target, keys, async {
         let began = now();
         defragment(target).await?;
         took = now() - began;
-        // Puts that had to wait are answered now.
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        Ok(())
+        // Puts that had to wait are answered now, and freeing the old file may delay further ones.
+        wait_until_freed(target).await
     });
     let beside = beside.await?;
     Ok(vec![
-        measure("longest put", "ms", beside.latencies.max() as f64 / 1e6),
-        measure("longest put, idle", "ms", idle as f64 / 1e6),
+        measure("longest put", "ms", beside.longest_ms()),
+        measure("longest put, idle", "ms", idle.longest_ms()),
+        measure("put p99", "µs", beside.p99()),
+        measure("put p99, idle", "µs", idle.p99()),
         // etcd refuses most of them.
         measure("refused puts", "", beside.refused as f64),
         measure("defragmentation", "ms", took.as_secs_f64() * 1e3),
     ])
+}
+
+/// Waits until the files have not shrunk for a second.
+async fn wait_until_freed(target: &Target) -> Result<()> {
+    let mut before = target.file_size()?;
+    loop {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let size = target.file_size()?;
+        if size >= before {
+            return Ok(());
+        }
+        before = size;
+    }
 }
 
 pub(super) async fn overwritten(
