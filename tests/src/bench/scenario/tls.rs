@@ -1,6 +1,7 @@
 //! What TLS costs: for each put, and when many clients connect at once.
 
 use std::sync::Arc;
+use std::thread::available_parallelism;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -15,6 +16,7 @@ use crate::bench::meter::{Meter, Window};
 use crate::bench::requests::{Puts, key};
 use crate::bench::target::Target;
 use crate::clock::now;
+use crate::harness::block_on;
 use crate::usage::{usage, usage_of_all};
 
 /// Clients that connect at once.
@@ -80,9 +82,28 @@ struct Connected {
 async fn connect_all(target: &Target, clients: &[ServerAddress]) -> Result<Connected> {
     let own = || usage(std::process::id());
     let (used, own_used, began) = (usage_of_all(&target.pids())?, own()?, now());
+    // One thread would connect the clients one after the other, and leave processors idle.
+    let mut threads = JoinSet::new();
+    for share in clients.chunks(clients.len().div_ceil(available_parallelism()?.get())) {
+        let share = share.to_vec();
+        threads.spawn_blocking(move || block_on(connect_and_read(share)));
+    }
+    while let Some(connected) = threads.join_next().await {
+        connected??;
+    }
+    let took: Duration = now() - began;
+    let each = |cpu_us: u64| cpu_us as f64 / clients.len() as f64;
+    Ok(Connected {
+        took_ms: took.as_secs_f64() * 1e3,
+        cpu_us: each(usage_of_all(&target.pids())?.cpu_us - used.cpu_us),
+        own_cpu_us: each(own()?.cpu_us - own_used.cpu_us),
+    })
+}
+
+async fn connect_and_read(clients: Vec<ServerAddress>) -> Result<()> {
     let mut reading = JoinSet::new();
-    for address in clients.iter().cloned() {
-        reading.spawn_local(async move {
+    for address in clients {
+        reading.spawn(async move {
             let mut link = Link::connect(address).await?;
             let request = RangeRequest {
                 key: key(1),
@@ -94,11 +115,5 @@ async fn connect_all(target: &Target, clients: &[ServerAddress]) -> Result<Conne
     while let Some(read) = reading.join_next().await {
         read??;
     }
-    let took: Duration = now() - began;
-    let each = |cpu_us: u64| cpu_us as f64 / clients.len() as f64;
-    Ok(Connected {
-        took_ms: took.as_secs_f64() * 1e3,
-        cpu_us: each(usage_of_all(&target.pids())?.cpu_us - used.cpu_us),
-        own_cpu_us: each(own()?.cpu_us - own_used.cpu_us),
-    })
+    Ok(())
 }
