@@ -26,14 +26,14 @@ const ROUNDS: u32 = 5;
 pub(super) async fn save(target: &Target, keys: u64) -> Result<Vec<Measure>> {
     let mut rounds = Vec::new();
     for _ in 0..ROUNDS {
-        rounds.push(Round::run(target, keys).await?);
+        rounds.push(BackupRound::run(target, keys).await?);
     }
-    let median = |of: fn(&Round) -> f64| {
+    let median = |of: fn(&BackupRound) -> f64| {
         let mut values: Vec<f64> = rounds.iter().map(of).collect();
         values.sort_by(f64::total_cmp);
         values[values.len() / 2]
     };
-    let longest = |of: fn(&Round) -> f64| rounds.iter().map(of).fold(0.0, f64::max);
+    let longest = |of: fn(&BackupRound) -> f64| rounds.iter().map(of).fold(0.0, f64::max);
     Ok(vec![
         measure("throughput", "MB/s", median(|round| round.throughput)),
         measure("put p99, idle", "µs", median(|round| round.idle.p99())),
@@ -63,7 +63,7 @@ pub(super) async fn save(target: &Target, keys: u64) -> Result<Vec<Measure>> {
 }
 
 /// Puts beside backups, and then for the same time without.
-struct Round {
+struct BackupRound {
     beside: PutsBeside,
     idle: PutsBeside,
     /// In MB/s.
@@ -71,8 +71,8 @@ struct Round {
     cpu_us_per_megabyte: f64,
 }
 
-impl Round {
-    async fn run(target: &Target, keys: u64) -> Result<Round> {
+impl BackupRound {
+    async fn run(target: &Target, keys: u64) -> Result<BackupRound> {
         let time_min = Duration::from_secs_f64(target.size.seconds) / ROUNDS;
         let cpu_us = || Ok::<_, anyhow::Error>(usage_of_all(&target.pids())?.cpu_us);
         let (mut bytes, mut took) = (0, Duration::ZERO);
@@ -96,7 +96,7 @@ impl Round {
         let refused = beside.refused + idle.refused;
         ensure!(refused == 0, "{refused} puts were refused");
         let megabytes = bytes as f64 / 1e6;
-        Ok(Round {
+        Ok(BackupRound {
             beside,
             idle,
             throughput: megabytes / took.as_secs_f64(),
