@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWrite, Interest};
 use tokio::net::TcpStream;
-use tokio::task::consume_budget;
+use tokio::task::coop::{consume_budget, poll_proceed};
 use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
 
@@ -290,10 +290,16 @@ impl BufferedWriter {
             Transport::Plain(stream) => stream,
             Transport::Encrypted(tls) => return Pin::new(tls).poll_flush(cx),
         };
-        if std::mem::take(&mut self.more_promised) {
-            packets::push(stream)?;
+        if !self.more_promised {
+            return Poll::Ready(Ok(()));
         }
-        Poll::Ready(Ok(()))
+        if self.lets_others_run.load(Ordering::Relaxed) {
+            // A turn that has ended is followed by another one, which fills the last packet. To
+            // send a short packet after each turn would wake the client twice as often.
+            let _unspent = ready!(poll_proceed(cx));
+        }
+        self.more_promised = false;
+        Poll::Ready(packets::push(stream))
     }
 }
 

@@ -169,3 +169,26 @@ fn others_run_between_the_writes_of_a_long_stream() {
         assert_eq!(sending.await.unwrap(), TURN_BYTES);
     });
 }
+
+/// The last packet of a turn waits for the next turn, which comes even if nothing else wakes the
+/// task.
+#[test]
+fn a_long_stream_sends_its_last_packet_after_a_turn_without_writes() {
+    run(async {
+        let (_client, server) = pair().await;
+        let (socket, buffer) = Socket::split(server);
+        let mut socket = socket.let_others_run_if(Arc::new(AtomicBool::new(true)));
+        let sending = tokio::spawn(async move {
+            write(&mut socket, &vec![7; TURN_BYTES]).await;
+            let mut is_waiting = Vec::new();
+            let send = poll_fn(|cx| {
+                let sent = buffer.poll_send(cx);
+                is_waiting.push(buffer.shared.lock().more_promised);
+                sent
+            });
+            send.await.unwrap();
+            is_waiting
+        });
+        assert_eq!(sending.await.unwrap(), [true, false]);
+    });
+}
