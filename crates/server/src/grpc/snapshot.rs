@@ -31,10 +31,11 @@ use super::status::{of, of_read};
 use crate::backup;
 use crate::engine::Engine;
 
-/// Number of messages, of 32 KiB each, that are sent together.
-const FRAME_MESSAGES: usize = 8;
+/// Number of messages, of 32 KiB each, that are sent together. Each frame may wake the reading
+/// thread and the connection's thread, which is expensive in a virtual machine.
+const FRAME_MESSAGES: usize = 32;
 /// Number of frames that are read in advance.
-const FRAMES_AHEAD: usize = 4;
+const FRAMES_AHEAD: usize = 3;
 /// The stream ends if the client reads nothing for this time.
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 

@@ -10,8 +10,9 @@ use sha2::{Digest as _, Sha256};
 
 use super::DIGEST_BYTES;
 
-/// Number of additions that may wait for the thread.
-const WAITING_MAX: usize = 2;
+/// Number of additions that may wait for the thread, so that it has work while the reading thread
+/// waits for a processor.
+const WAITING_MAX: usize = 8;
 /// Other threads may run after this many bytes, which take 0.05 ms. The scheduler alone may let them
 /// wait until its next tick, some milliseconds later.
 const TURN_BYTES: usize = 64 << 10;
