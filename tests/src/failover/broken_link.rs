@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::harness::{Cluster, Faults, NetworkFaults, run_test};
+use crate::clock::poll;
+use crate::harness::{Cluster, Faults, NetworkFaults, PATIENCE, run_test};
 
 /// How long the others cannot reach the leader.
 const BROKEN: Duration = Duration::from_millis(300);
@@ -37,7 +38,10 @@ async fn break_and_put(cluster: &Cluster, network: &NetworkFaults, round: usize)
     tokio::time::sleep(BROKEN).await;
     network.clear();
     put.await?.context("the follower refuses a put")?;
-    let times = follower.get(key).await?.map_or(0, |kv| kv.version);
+    // The broken connections may cause a second election, which ends a read with `leader changed`.
+    let found = poll(PATIENCE, async || follower.get(key.clone()).await.ok()).await;
+    let found = found.context("the follower never answers a get")?;
+    let times = found.map_or(0, |kv| kv.version);
     ensure!(times == 1, "it was written {times} times");
     Ok(())
 }
