@@ -240,6 +240,11 @@ impl Core {
             PeerBody::HeartbeatResponse { commit, .. } => {
                 self.removal_notice_answered(message.from, *commit);
             }
+            PeerBody::Rejected { hint_index, .. }
+                if self.has_matched_beyond(&message, *hint_index) =>
+            {
+                return;
+            }
             PeerBody::Rejected { index, .. } => {
                 self.repeated_appends.rejected(message.from, *index);
             }
@@ -271,6 +276,17 @@ impl Core {
                 self.log_error(result);
             }
         }
+    }
+
+    /// Returns whether this leader knows that the sender of a rejection has had entries beyond its
+    /// hint. Then the rejection is late, or the sender has lost them, which it learns from the next
+    /// heartbeats (`rollback.rs`). raft-rs 0.7.0 would send them again, and so hide the loss.
+    fn has_matched_beyond(&self, rejection: &PeerMessage, hint: LogIndex) -> bool {
+        let raft = &self.raft.raft;
+        let progress = raft.prs().get(rejection.from.0);
+        self.leads()
+            && rejection.term.0 == raft.term
+            && progress.is_some_and(|progress| hint.0 < progress.matched)
     }
 
     /// Returns whether a message contains entries while too much memory is already in use for
