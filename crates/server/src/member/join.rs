@@ -103,7 +103,7 @@ async fn join(
     dialer: &PeerDialer,
 ) -> Result<NewMember, Error> {
     let others = others(&initial);
-    let running = answer_in_time(dialer, &others).await.ok_or_else(|| {
+    let running = answer_in_time(dialer, &others, initial.members.len()).await.ok_or_else(|| {
         Error::Start(
             "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs"
                 .to_owned(),
@@ -156,16 +156,24 @@ fn others(initial: &InitialCluster) -> Vec<MemberUrl> {
 }
 
 /// Repeats the request for a while until a member answers, because members and name servers are
-/// often started together.
-async fn answer_in_time(dialer: &PeerDialer, urls: &[MemberUrl]) -> Option<RunningCluster> {
+/// often started together. Prefers an answer with `members_count` members, because some may not have
+/// applied the addition of this one yet.
+async fn answer_in_time(
+    dialer: &PeerDialer,
+    urls: &[MemberUrl],
+    members_count: usize,
+) -> Option<RunningCluster> {
     if urls.is_empty() {
         return None;
     }
     let asking = async {
         loop {
             let running = answers(dialer, urls, JOIN_TIMEOUT).await;
-            if let Some(first) = running.into_iter().next() {
-                return first;
+            if let Some(best) = running
+                .into_iter()
+                .min_by_key(|running| running.members.len() != members_count)
+            {
+                return best;
             }
             tokio::time::sleep(RETRY_PAUSE).await;
         }

@@ -1,5 +1,8 @@
 //! Which answers of a running cluster fit the flags.
 
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+
 use super::*;
 
 fn initial(members: &[(u64, &str)], local: u64) -> InitialCluster {
@@ -65,30 +68,49 @@ async fn a_name_that_does_not_resolve_yet_is_no_mismatch() {
     assert!(refused.lacks_name, "{refused:?}");
 }
 
+/// Answers one request for the list of members.
+async fn answer_members(listener: &TcpListener, members: &str) -> TcpStream {
+    let (mut stream, _) = listener.accept().await.unwrap();
+    assert!(stream.read(&mut [0; 1024]).await.unwrap() > 0);
+    let head = format!(
+        "HTTP/1.1 200 OK\r\nX-Etcd-Cluster-Id: 9\r\nContent-Length: {}\r\n\r\n",
+        members.len()
+    );
+    stream.write_all(head.as_bytes()).await.unwrap();
+    stream.write_all(members.as_bytes()).await.unwrap();
+    stream
+}
+
+async fn listen() -> (TcpListener, MemberUrl) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    (listener, MemberUrl::parse(&url).unwrap())
+}
+
 /// The member waits for another one that starts a little later.
 #[tokio::test]
 async fn who_does_not_answer_is_asked_again() {
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
-
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
+    let (listener, url) = listen().await;
     let answering = async {
         // The first connection is closed immediately.
         drop(listener.accept().await.unwrap());
-        let (mut stream, _) = listener.accept().await.unwrap();
-        assert!(stream.read(&mut [0; 1024]).await.unwrap() > 0);
-        let body = r#"[{"id":7,"peerURLs":["http://a:1"]}]"#;
-        let head = format!(
-            "HTTP/1.1 200 OK\r\nX-Etcd-Cluster-Id: 9\r\nContent-Length: {}\r\n\r\n",
-            body.len()
-        );
-        stream.write_all(head.as_bytes()).await.unwrap();
-        stream.write_all(body.as_bytes()).await.unwrap();
-        stream
+        answer_members(&listener, r#"[{"id":7,"peerURLs":["http://a:1"]}]"#).await
     };
-    let (urls, dialer) = (MemberUrl::parse_list(&url).unwrap(), PeerDialer::default());
-    let (running, _stream) = tokio::join!(answer_in_time(&dialer, &urls), answering);
+    let (urls, dialer) = ([url], PeerDialer::default());
+    let (running, _stream) = tokio::join!(answer_in_time(&dialer, &urls, 1), answering);
     assert_eq!(running.map(|running| running.cluster), Some(ClusterId(9)));
+}
+
+#[tokio::test]
+async fn a_member_that_does_not_know_of_the_new_one_yet_is_passed_over() {
+    let ((lagging, first), (current, second)) = (listen().await, listen().await);
+    let (urls, dialer) = ([first, second], PeerDialer::default());
+    let (running, ..) = tokio::join!(
+        answer_in_time(&dialer, &urls, 3),
+        answer_members(&lagging, r#"[{"id":7},{"id":8}]"#),
+        answer_members(&current, r#"[{"id":7},{"id":8},{"id":9}]"#),
+    );
+    assert_eq!(running.unwrap().members.len(), 3);
 }
 
 #[test]
