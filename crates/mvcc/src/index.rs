@@ -394,6 +394,10 @@ impl Node {
                 })
             }
             Node::Branch(branch) => direction.run(bounds.children(branch), |(child, inner)| {
+                // Otherwise each further delete of a range would pass all of its tombstones again.
+                if child.totals.live == 0 && child.newest <= at {
+                    return ControlFlow::Continue(());
+                }
                 child.node.walk(inner, at, direction, visit)
             }),
         }
