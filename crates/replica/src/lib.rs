@@ -44,7 +44,7 @@ pub use conf_changes::{
 };
 pub use lessor::{KeepAliveResult, Lessor};
 pub use operation::{count_operations, operation_of};
-pub use pending_requests::PendingRequests;
+pub use pending_requests::{PendingRequests, ResponseMeter};
 pub use read_index::ReadIndexBatcher;
 pub use replica::{Replica, ReplicaParts, StorageQuota};
 pub use watch::{StreamRequest, WatchStreams};

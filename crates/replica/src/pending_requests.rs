@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ferrod_proto::ApiError;
+use ferrod_store::Recipient;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -27,6 +28,17 @@ pub(crate) struct PendingRequest {
     pub(crate) sender: oneshot::Sender<Outcome>,
     pub(crate) completions: Arc<CompletionQueue>,
     deadline: Duration,
+    meter: Option<Arc<dyn ResponseMeter>>,
+}
+
+/// Accounts for the rows of a response from the moment when they are read, since a client can have
+/// thousands of requests in the log and read none of the responses.
+pub trait ResponseMeter: Send + Sync {
+    /// Whether the client may get further rows.
+    fn has_room(&self) -> bool;
+
+    /// Counts the rows that were read for the response.
+    fn add(&self, bytes: usize);
 }
 
 impl Default for PendingRequests {
@@ -55,11 +67,26 @@ impl PendingRequests {
         completions: Arc<CompletionQueue>,
         deadline: Duration,
     ) -> Result<oneshot::Receiver<Outcome>, ProposalError> {
+        self.insert_metered(id, completions, deadline, None)
+    }
+
+    /// As [`PendingRequests::insert`], with a meter for the rows of the response.
+    ///
+    /// # Errors
+    /// As [`PendingRequests::insert`].
+    pub fn insert_metered(
+        &self,
+        id: u64,
+        completions: Arc<CompletionQueue>,
+        deadline: Duration,
+        meter: Option<Arc<dyn ResponseMeter>>,
+    ) -> Result<oneshot::Receiver<Outcome>, ProposalError> {
         let (sender, receiver) = oneshot::channel();
         let waiter = PendingRequest {
             sender,
             completions,
             deadline,
+            meter,
         };
         let mut shard = self.shard(id).lock();
         if self.closed.load(Ordering::Relaxed) {
@@ -84,6 +111,20 @@ impl PendingRequests {
             let _gone = request.sender.send(Err(error));
             true
         })
+    }
+
+    /// Who gets the response to a request, and the meter for its rows.
+    pub(crate) fn recipient(&self, id: u64) -> (Recipient, Option<Arc<dyn ResponseMeter>>) {
+        match self
+            .shard(id)
+            .lock()
+            .get(&id)
+            .map(|request| request.meter.clone())
+        {
+            None => (Recipient::Absent, None),
+            Some(Some(meter)) if !meter.has_room() => (Recipient::Congested, None),
+            Some(meter) => (Recipient::Waiting, meter),
+        }
     }
 
     /// Removes a request; `None` if it does not wait any more.

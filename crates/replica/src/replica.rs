@@ -5,6 +5,7 @@
 //! received its response also finds its effect.
 
 mod install;
+mod quota;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,6 @@ use ferrod_auth::{TokenChange, TokenProvider};
 use ferrod_env::Clock;
 use ferrod_gotext::GoDuration;
 use ferrod_metrics::LeaderChange;
-use ferrod_mvcc::backend::Backend;
 use ferrod_mvcc::{Changes, EntryId};
 use ferrod_node::{
     AppliedChange, BoxError, ClusterId, CommittedChange, Entry, LogIndex, MemberId, Role,
@@ -23,8 +23,13 @@ use ferrod_node::{
 };
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::AlarmMember;
-use ferrod_store::{Alarms, Answer, ApplyResult, Effect, MemberChange, Store, StoredConfState};
+use ferrod_store::{
+    Alarms, Answer, ApplyResult, Effect, MemberChange, Recipient, Store, StoredConfState,
+    returns_rows,
+};
 use ferrod_watch::EventBatch;
+
+pub use quota::StorageQuota;
 
 use crate::conf_changes::{log, to_member_change};
 use crate::watch::event_batch;
@@ -79,8 +84,10 @@ pub struct Replica {
 impl StateMachine for Replica {
     fn apply(&mut self, entries: Vec<Entry>) -> Result<(), BoxError> {
         let (began, count) = (self.parts.clock.now(), entries.len());
-        if let Some(last) = entries.last() {
-            self.apply_step(entry_id(last.index, last.term), entries)?;
+        let mut entries = entries.into_iter();
+        while let Some(last) = entries.as_slice().last() {
+            self.parts.read_index.begins(last.index.0);
+            self.apply_step(&mut entries)?;
         }
         self.report_duration(self.parts.clock.now().saturating_sub(began), count);
         Ok(())
@@ -147,6 +154,10 @@ impl StateMachine for Replica {
 /// One step of a compaction removes about twice as many records from the key index.
 const CHANGES_PER_TRIM: usize = 64;
 
+/// A step ends when it has written this many bytes of rows, so that the next one waits for the
+/// flusher. The size of the entries says little: a put with `ignore_value` writes a whole value.
+const STEP_BYTES_MAX: usize = 16 << 20;
+
 /// Why an entry could not be applied.
 #[derive(Debug, thiserror::Error)]
 #[error("entry {index}")]
@@ -163,34 +174,8 @@ struct BatchResults {
     changes: Vec<Changes>,
     /// Size of the store before the batch, which is compared with the quota.
     stored_bytes: u64,
-}
-
-/// The quota of the store.
-pub struct StorageQuota {
-    /// The limit in bytes; `None` means no limit.
-    pub bytes: Option<u64>,
-    /// Reports the size of the database.
-    pub backend: Arc<dyn Backend>,
-    /// Set when the quota is exceeded, so that the server raises the alarm.
-    pub exceeded: Arc<AtomicBool>,
-}
-
-impl StorageQuota {
-    /// A committed request is applied even beyond the quota, because all members must do the same.
-    /// But the client gets an error.
-    fn check(
-        &self,
-        cost: u64,
-        stored: u64,
-        answer: Result<Answer, ApiError>,
-    ) -> Result<Answer, ApiError> {
-        let over = self.bytes.is_some_and(|quota| stored + cost >= quota);
-        if cost == 0 || !over || answer.is_err() {
-            return answer;
-        }
-        self.exceeded.store(true, Ordering::Relaxed);
-        Err(ApiError::NoSpace)
-    }
+    /// Bytes of the rows in `changes`.
+    written_bytes: usize,
 }
 
 impl Replica {
@@ -275,9 +260,8 @@ impl Replica {
         }
     }
 
-    /// Applies the entries up to `last`, and publishes the new state.
-    fn apply_step(&mut self, last: EntryId, entries: Vec<Entry>) -> Result<(), BoxError> {
-        self.parts.read_index.begins(last.index);
+    /// Applies the next entries, at least one, and publishes the new state.
+    fn apply_step(&mut self, entries: &mut std::vec::IntoIter<Entry>) -> Result<(), BoxError> {
         // Rows that could fill the memory were published with earlier steps.
         self.parts.store.keyspace().wait_for_room()?;
         let stored_bytes = self.parts.quota.backend.sizes()?.used_bytes
@@ -288,7 +272,11 @@ impl Replica {
             ..BatchResults::default()
         };
         let mut since = self.parts.clock.now();
-        for entry in entries {
+        let mut last = self.parts.store.applied();
+        while batch.written_bytes < STEP_BYTES_MAX
+            && let Some(entry) = entries.next()
+        {
+            last = entry_id(entry.index, entry.term);
             if entry.payload.is_empty() {
                 self.parts
                     .lessor
@@ -313,7 +301,18 @@ impl Replica {
         let failed = |error| ApplyError { index, error };
         let entry = Store::decode(entry.payload).map_err(failed)?;
         let (id, operation) = (entry.id, operation_of(entry.request.as_ref()));
-        let applied = self.parts.store.apply(entry).map_err(failed)?;
+        let (recipient, meter) = match entry.request.as_ref().is_some_and(returns_rows) {
+            true => self.parts.pending_requests.recipient(id),
+            false => (Recipient::Waiting, None),
+        };
+        let applied = self
+            .parts
+            .store
+            .apply_for(entry, recipient)
+            .map_err(failed)?;
+        if let (Some(meter), Ok(answer)) = (meter, &applied.answer) {
+            meter.add(answer.row_bytes());
+        }
         let now = self.parts.clock.now();
         self.count(&applied);
         // As in etcd, a compaction counts as successful if the revision was already compacted.
@@ -332,6 +331,8 @@ impl Replica {
             .check(applied.cost, batch.stored_bytes, applied.answer);
         fail::fail_point!("afterApplyOneEntryNormal");
         batch.answers.push((id, answer));
+        let rows = applied.changes.iter().flat_map(|changes| &changes.list);
+        batch.written_bytes += rows.map(|change| change.row.len()).sum::<usize>();
         batch.changes.extend(applied.changes);
         Ok(now)
     }

@@ -25,6 +25,7 @@ mod request_body;
 mod snapshot;
 pub(crate) mod status;
 mod watch;
+mod write_reply;
 
 pub(crate) use health::ServingState;
 pub(crate) use kv::note_range;

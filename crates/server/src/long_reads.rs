@@ -7,6 +7,7 @@
 //! calls does not delay the others.
 
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -45,8 +46,10 @@ pub(crate) struct ConnectionLimits {
     pub(crate) passwords: Arc<Semaphore>,
     /// The requests that have not arrived completely.
     pub(crate) unfinished: Arc<UnfinishedOfConnection>,
-    /// The responses that the client has not read yet.
+    /// The responses to reads that the client has not read yet.
     pub(crate) unsent: Arc<UnsentResponses>,
+    /// The same for responses to writes.
+    pub(crate) unsent_of_writes: Arc<UnsentResponses>,
     /// Whether the connection sends a backup, and must let others run in between.
     pub(crate) sends_backup: Arc<AtomicBool>,
 }
@@ -62,7 +65,8 @@ impl ConnectionLimits {
             permits: permits(long_reads_max),
             passwords: Arc::new(Semaphore::new(1)),
             unfinished: Arc::new(UnfinishedOfConnection::new(unfinished.clone())),
-            unsent: Arc::default(),
+            unsent: UnsentResponses::of_reads(),
+            unsent_of_writes: UnsentResponses::of_writes(),
             sends_backup: Arc::default(),
         }
     }
@@ -98,7 +102,21 @@ impl LongReads {
         limits: &ConnectionLimits,
         read: impl Fn(&mut Reader) -> R + Send + Sync + 'static,
     ) -> Result<R, RequestError> {
-        self.read_from(0, limits, read).await
+        let read = self.read_in(0..QUEUES.len(), limits, read).await?;
+        Ok(read.ok_or(ApiError::Stopped)?)
+    }
+
+    /// As [`LongReads::read`], but only in the first queue. Returns `None` if the read exceeds its
+    /// limit.
+    ///
+    /// # Errors
+    /// `server stopped`.
+    pub(crate) async fn read_within_limit<R: Send + 'static>(
+        &self,
+        limits: &ConnectionLimits,
+        read: impl Fn(&mut Reader) -> R + Send + Sync + 'static,
+    ) -> Result<Option<R>, RequestError> {
+        self.read_in(0..1, limits, read).await
     }
 
     /// As [`LongReads::read`], for a read of the whole store, which begins in the queue without a
@@ -111,34 +129,37 @@ impl LongReads {
         limits: &ConnectionLimits,
         walk: impl Fn(&mut Reader) -> R + Send + Sync + 'static,
     ) -> Result<R, RequestError> {
-        self.read_from(QUEUES.len() - 1, limits, walk).await
+        let last = QUEUES.len() - 1..QUEUES.len();
+        Ok(self
+            .read_in(last, limits, walk)
+            .await?
+            .ok_or(ApiError::Stopped)?)
     }
 
-    async fn read_from<R: Send + 'static>(
+    /// Reads in these queues, until the limit of one suffices.
+    async fn read_in<R: Send + 'static>(
         &self,
-        first_queue: usize,
+        queues: Range<usize>,
         limits: &ConnectionLimits,
         read: impl Fn(&mut Reader) -> R + Send + Sync + 'static,
-    ) -> Result<R, RequestError> {
+    ) -> Result<Option<R>, RequestError> {
         let (read, cancel) = (Arc::new(read), CancelOnDrop::default());
-        for (at, bytes) in QUEUES.into_iter().enumerate().skip(first_queue) {
+        for at in queues {
             // The thread keeps the permits, because the read may outlive the call for a moment.
             let own_permit = limits.permits[at].clone().acquire_owned().await;
             limits.unsent.room().await;
             let permit = self.permits[at].clone().acquire_owned().await;
-            let effort = WorkLimit::of(bytes).canceled_by(cancel.is_cancelled.clone());
+            let effort = WorkLimit::of(QUEUES[at]).canceled_by(cancel.is_cancelled.clone());
             let (mut reader, read) = (self.views.reader(), read.clone());
             let done = tokio::task::spawn_blocking(move || {
                 let _permits = (own_permit, permit);
                 reader.within(effort, |reader| read(reader))
             });
-            match done.await {
-                Ok(None) => {}
-                Ok(Some(result)) => return Ok(result),
-                Err(_) => break,
+            if let Some(result) = done.await.map_err(|_| ApiError::Stopped)? {
+                return Ok(Some(result));
             }
         }
-        Err(ApiError::Stopped.into())
+        Ok(None)
     }
 }
 

@@ -12,8 +12,9 @@ use ferrod_proto::etcdserverpb::{
     AuthUserGetResponse, AuthUserGrantRoleResponse, AuthUserListResponse,
     AuthUserRevokeRoleResponse, AuthenticateResponse, CompactionResponse, DeleteRangeResponse,
     LeaseCheckpointResponse, LeaseGrantResponse, LeaseRevokeResponse, PutResponse, ResponseHeader,
-    TxnResponse,
+    TxnResponse, response_op::Response,
 };
+use ferrod_proto::mvccpb::KeyValue;
 
 /// The response to one request. Its header contains only the revision: the member id and the term
 /// differ between members.
@@ -47,50 +48,38 @@ pub enum Answer {
     AuthRoleRevokePermission(AuthRoleRevokePermissionResponse),
     /// A cluster version or a member's attributes were stored.
     Stored,
-    /// The transaction was applied, but its response has at least this many bytes and is too long
-    /// to be sent.
+    /// The write was applied, but its response was given up after this many bytes of rows: it is
+    /// too long, or its [`Recipient`](crate::Recipient) cannot take it.
     TooLong(usize),
 }
 
-/// Limit for the rows in the response to a transaction, in bytes.
-///
-/// Source: the longest message that etcd sends, gRPC API.
-const ROWS_BYTES_MAX: usize = i32::MAX as usize;
-
-/// Counts the bytes of the rows in a response. A small request can ask for the same large rows
-/// thousands of times.
-#[derive(Debug)]
-pub(crate) struct ResponseBudget {
-    taken: usize,
-    max: usize,
-}
-
-impl Default for ResponseBudget {
-    fn default() -> ResponseBudget {
-        ResponseBudget::new(ROWS_BYTES_MAX)
+impl Answer {
+    /// Memory that the rows in this response take, in bytes.
+    #[must_use]
+    pub fn row_bytes(&self) -> usize {
+        match self {
+            Answer::Put(put) => row_bytes(put.prev_kv.as_slice()),
+            Answer::DeleteRange(delete) => row_bytes(&delete.prev_kvs),
+            Answer::Txn(txn) => txn_row_bytes(txn),
+            _ => 0,
+        }
     }
 }
 
-impl ResponseBudget {
-    pub(crate) fn new(max: usize) -> ResponseBudget {
-        ResponseBudget { taken: 0, max }
-    }
+fn txn_row_bytes(txn: &TxnResponse) -> usize {
+    let responses = txn.responses.iter().filter_map(|op| op.response.as_ref());
+    let bytes = responses.map(|response| match response {
+        Response::ResponseRange(range) => row_bytes(&range.kvs),
+        Response::ResponsePut(put) => row_bytes(put.prev_kv.as_slice()),
+        Response::ResponseDeleteRange(delete) => row_bytes(&delete.prev_kvs),
+        Response::ResponseTxn(nested) => txn_row_bytes(nested),
+    });
+    bytes.sum()
+}
 
-    /// Adds the bytes of a row. Returns whether the total is still within the limit.
-    pub(crate) fn take(&mut self, bytes: usize) -> bool {
-        self.taken = self.taken.saturating_add(bytes);
-        !self.is_exceeded()
-    }
-
-    /// Whether the limit was exceeded.
-    pub(crate) fn is_exceeded(&self) -> bool {
-        self.taken > self.max
-    }
-
-    /// Bytes of all rows so far, including those beyond the limit.
-    pub(crate) fn taken(&self) -> usize {
-        self.taken
-    }
+fn row_bytes(rows: &[KeyValue]) -> usize {
+    let bytes = |row: &KeyValue| size_of::<KeyValue>() + row.key.len() + row.value.len();
+    rows.iter().map(bytes).sum()
 }
 
 /// The response to an entry, and its other effects.

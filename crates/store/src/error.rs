@@ -10,7 +10,8 @@ pub enum Error {
     /// The request is refused, by every member alike.
     #[error(transparent)]
     Refused(#[from] ApiError),
-    /// The response to a transaction has at least this many bytes and is too long to be sent.
+    /// The response to a transaction has at least this many bytes, and is too long to be sent or
+    /// repeats rows beyond [`REPEATED_BYTES_MAX`](crate::REPEATED_BYTES_MAX).
     #[error("the response has {0} bytes or more")]
     TooLong(usize),
     /// The member's storage failed or is damaged, so the member must stop.

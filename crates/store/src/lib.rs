@@ -25,6 +25,7 @@
 
 pub mod authorize;
 pub mod quota;
+pub mod trial;
 pub mod validate;
 
 mod alarm;
@@ -35,6 +36,7 @@ mod error;
 mod member;
 mod read;
 mod recover;
+mod response;
 mod rows;
 mod store;
 mod txn;
@@ -50,5 +52,6 @@ pub use ferrod_proto::ApiError;
 pub use member::{Member, Members};
 pub use read::read_txn;
 pub use recover::stored_members;
+pub use response::{REPEATED_BYTES_MAX, Recipient, returns_rows};
 pub use store::{LogEntry, MemberChange, SharedLeases, Store, StoredConfState};
 pub use version::MinorVersion;

@@ -31,7 +31,8 @@ fn branch_cost(ops: &[RequestOp]) -> u64 {
         .sum()
 }
 
-/// How a transaction is executed. A nested transaction always makes it a write.
+/// How a transaction is executed. Only one that may write goes through the log, so that a user
+/// who may only read cannot make all members work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TxnKind {
     /// Through the log.
@@ -49,6 +50,10 @@ pub fn txn_kind(request: &TxnRequest) -> TxnKind {
         match &op.request {
             Some(Request::RequestRange(range)) if range.serializable => {}
             Some(Request::RequestRange(_)) => kind = TxnKind::LinearizableRead,
+            // etcd sends it through the log, whatever its ranges ask for.
+            Some(Request::RequestTxn(nested)) if txn_kind(nested) != TxnKind::Write => {
+                kind = TxnKind::LinearizableRead;
+            }
             _ => return TxnKind::Write,
         }
     }

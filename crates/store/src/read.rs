@@ -1,27 +1,37 @@
 //! Reads: transactions that only read, which run outside of the apply thread, and the ranges of all
 //! transactions.
 
-use bytes::Bytes;
 use ferrod_mvcc::{Error as MvccError, RangeQuery, RangeResult, Reader, RowRef, View};
 use ferrod_proto::etcdserverpb::{
     RangeRequest, RangeResponse, ResponseHeader, ResponseOp, TxnRequest, TxnResponse,
     request_op::Request, response_op::Response,
 };
 
-use crate::answer::{ResponseBudget, header};
-use crate::convert::{key_value, query, read_error};
+use crate::answer::header;
+use crate::convert::{query, read_error};
+use crate::response::ResponseBudget;
 use crate::rows::{RowCallback, Rows};
 use crate::txn::{self, TxnPath};
-use crate::{ApiError, Error, Operations};
+use crate::{ApiError, Error, Operations, Recipient};
 
 /// A view that one thread reads.
-struct Reading<'r> {
+pub(crate) struct ReadView<'r> {
     reader: &'r mut Reader,
     view: &'r View,
     operations: Operations,
 }
 
-impl Rows for Reading<'_> {
+impl<'r> ReadView<'r> {
+    pub(crate) fn new(reader: &'r mut Reader, view: &'r View) -> ReadView<'r> {
+        ReadView {
+            reader,
+            view,
+            operations: Operations::default(),
+        }
+    }
+}
+
+impl Rows for ReadView<'_> {
     fn revision(&self) -> i64 {
         self.view.revision()
     }
@@ -75,11 +85,7 @@ pub fn read_txn(
     loop {
         let view = reader.view();
         let compacted = view.compacted();
-        let mut rows = Reading {
-            reader,
-            view: &view,
-            operations: Operations::default(),
-        };
+        let mut rows = ReadView::new(reader, &view);
         let result = read_in(&mut rows, request);
         let operations = rows.operations.end();
         match result {
@@ -89,29 +95,49 @@ pub fn read_txn(
     }
 }
 
-fn read_in(rows: &mut Reading<'_>, request: &TxnRequest) -> Result<TxnResponse, Error> {
+fn read_in(rows: &mut ReadView<'_>, request: &TxnRequest) -> Result<TxnResponse, Error> {
     let path = txn::choose(rows, request)?;
     txn::check(rows, request, &path)?;
-    run(rows, request, &path, ResponseBudget::default())
+    run(
+        rows,
+        request,
+        &path,
+        &mut ResponseBudget::new(Recipient::Waiting),
+    )
 }
 
 fn run(
-    rows: &mut Reading<'_>,
+    rows: &mut ReadView<'_>,
     request: &TxnRequest,
     path: &TxnPath,
-    mut room: ResponseBudget,
+    room: &mut ResponseBudget,
 ) -> Result<TxnResponse, Error> {
+    let mut nested_paths = path.nested.iter();
     let mut responses = Vec::new();
     for op in path.ops(request) {
-        let Some(Request::RequestRange(range)) = &op.request else {
-            return Err(ApiError::KeyNotFound.into());
+        let response = match &op.request {
+            Some(Request::RequestRange(range)) => {
+                rows.operations.ranges += 1;
+                let response = read_range(range, room, |query, sink| rows.range(query, sink))?;
+                Response::ResponseRange(response)
+            }
+            Some(Request::RequestTxn(nested)) => {
+                let path = nested_paths
+                    .next()
+                    .expect("the path was chosen through here");
+                let response = run(rows, nested, path, room)?;
+                // The response of a nested transaction has a header, but an empty one.
+                let header = Some(ResponseHeader::default());
+                Response::ResponseTxn(TxnResponse { header, ..response })
+            }
+            _ => return Err(ApiError::KeyNotFound.into()),
         };
-        let response = read_range(rows, range, &mut room)?;
         if room.is_exceeded() {
-            return Err(Error::TooLong(room.taken()));
+            return Err(Error::TooLong(room.bytes()));
         }
-        let response = Some(Response::ResponseRange(response));
-        responses.push(ResponseOp { response });
+        responses.push(ResponseOp {
+            response: Some(response),
+        });
     }
     let header: Option<ResponseHeader> = header(rows.revision());
     Ok(TxnResponse {
@@ -121,81 +147,21 @@ fn run(
     })
 }
 
-/// Reads a range. The header contains the revision of the state that was read.
+/// Reads a range with `range`. The header contains the revision of the state that was read.
 ///
-/// Rows beyond the limit of `room` are left out.
+/// Rows beyond the bounds of `room` are left out.
 pub(crate) fn read_range(
-    rows: &mut dyn Rows,
     request: &RangeRequest,
     room: &mut ResponseBudget,
+    range: impl FnOnce(&RangeQuery<'_>, &mut RowCallback<'_>) -> Result<RangeResult, MvccError>,
 ) -> Result<RangeResponse, Error> {
-    rows.operations().ranges += 1;
     let mut kvs = Vec::new();
-    let mut push = |row: RowRef<'_>| {
-        if room.take(row.encoded.len()) {
-            kvs.push(key_value(Bytes::copy_from_slice(row.encoded)));
-        }
-    };
-    let found = rows
-        .range(&query(request)?, &mut push)
-        .map_err(read_error)?;
+    let mut push = |row: RowRef<'_>| kvs.extend(room.take(&row));
+    let found = range(&query(request)?, &mut push).map_err(read_error)?;
     Ok(RangeResponse {
         header: header(found.revision),
         kvs,
         more: found.more,
         count: found.count,
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use ferrod_mvcc::{EntryId, KeySpaceOptions, backend::Memory};
-    use ferrod_proto::etcdserverpb::{PutRequest, RequestOp, internal_raft_request};
-
-    use super::*;
-    use crate::Store;
-
-    /// One small request can ask for the same rows many times.
-    #[test]
-    fn an_answer_that_cannot_be_sent_is_not_collected() {
-        let backend = Arc::new(Memory::new());
-        let (mut store, _flusher) = Store::open(backend, KeySpaceOptions::default()).unwrap();
-        let put = PutRequest {
-            key: "k".into(),
-            value: vec![7; 1_000].into(),
-            ..PutRequest::default()
-        };
-        let put = internal_raft_request::Request::Put(put);
-        store.apply(put.into()).unwrap();
-        let view = store.publish(EntryId { index: 1, term: 1 });
-        let mut reader = store.keyspace().views().reader();
-        let range = RangeRequest {
-            key: "k".into(),
-            ..RangeRequest::default()
-        };
-        let op = RequestOp {
-            request: Some(Request::RequestRange(range)),
-        };
-        let request = TxnRequest {
-            success: vec![op; 100],
-            ..TxnRequest::default()
-        };
-        let mut read = |room| {
-            let mut rows = Reading {
-                reader: &mut reader,
-                view: &view,
-                operations: Operations::default(),
-            };
-            let path = txn::choose(&mut rows, &request).unwrap();
-            run(&mut rows, &request, &path, ResponseBudget::new(room))
-        };
-        assert_eq!(read(200_000).unwrap().responses.len(), 100);
-        let refused = read(50_000).unwrap_err();
-        assert!(
-            matches!(refused, Error::TooLong(50_000..52_000)),
-            "{refused}"
-        );
-    }
 }

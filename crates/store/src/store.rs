@@ -23,7 +23,7 @@ use parking_lot::RwLock;
 pub use membership::{MemberChange, StoredConfState};
 
 use crate::recover::{self, Attachments};
-use crate::{Answer, ApplyResult, Cluster, ClusterView, Error, authorize, quota};
+use crate::{Answer, ApplyResult, Cluster, ClusterView, Error, Recipient, authorize, quota};
 
 /// The leases. Any thread may read them, only the store changes them.
 pub type SharedLeases = Arc<RwLock<Leases>>;
@@ -152,6 +152,19 @@ impl Store {
     /// # Errors
     /// [`Error::Storage`] if this member's storage fails: the member must stop.
     pub fn apply(&mut self, entry: LogEntry) -> Result<ApplyResult, Error> {
+        self.apply_for(entry, Recipient::Waiting)
+    }
+
+    /// As [`Store::apply`], and reads only the rows that the recipient of the response can take.
+    /// The effect of the entry does not depend on the recipient.
+    ///
+    /// # Errors
+    /// As [`Store::apply`].
+    pub fn apply_for(
+        &mut self,
+        entry: LogEntry,
+        recipient: Recipient,
+    ) -> Result<ApplyResult, Error> {
         let LogEntry { id: _, by, request } = entry;
         let Some(request) = request else {
             return Ok(ApplyResult::answer(Answer::Stored));
@@ -167,7 +180,7 @@ impl Store {
             return Ok(ApplyResult::refused(authorize::api_error(error)));
         }
         let cost = cost(&request);
-        match self.carry_out(&by, request) {
+        match self.carry_out(&by, request, recipient) {
             Err(Error::Refused(error)) => Ok(ApplyResult::refused(error)),
             Ok(applied) => Ok(ApplyResult { cost, ..applied }),
             Err(error) => Err(error),
@@ -175,11 +188,16 @@ impl Store {
     }
 
     /// Applies a request that its user may make.
-    fn carry_out(&mut self, by: &AuthInfo, request: Request) -> Result<ApplyResult, Error> {
+    fn carry_out(
+        &mut self,
+        by: &AuthInfo,
+        request: Request,
+        recipient: Recipient,
+    ) -> Result<ApplyResult, Error> {
         match request {
-            Request::Put(r) => self.put(&r),
-            Request::DeleteRange(r) => self.delete_range(&r),
-            Request::Txn(r) => self.txn(&r),
+            Request::Put(r) => self.put(&r, recipient),
+            Request::DeleteRange(r) => self.delete_range(&r, recipient),
+            Request::Txn(r) => self.txn(&r, recipient),
             Request::Compaction(r) => self.compact(&r),
             Request::LeaseGrant(r) => self.lease_grant(&r),
             Request::LeaseRevoke(r) => self.lease_revoke(&r),

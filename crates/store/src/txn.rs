@@ -5,7 +5,7 @@
 //! state. Only then is anything written. So a transaction that fails has changed nothing, on any
 //! member.
 
-mod compare;
+pub(crate) mod compare;
 
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{

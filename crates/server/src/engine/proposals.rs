@@ -11,7 +11,7 @@ use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{InternalRaftRequest, RequestHeader};
-use ferrod_replica::{CompletionQueue, Outcome, ProposalError, operation_of};
+use ferrod_replica::{CompletionQueue, Outcome, ProposalError, ResponseMeter, operation_of};
 use ferrod_store::Answer;
 use futures_util::future::{Either, ready};
 use prost::Message;
@@ -23,6 +23,13 @@ use super::Engine;
 const BACKLOG_MAX: u64 = 5000;
 /// Pause before a request is proposed again, because there was no leader.
 pub(super) const NO_LEADER_PAUSE: Duration = Duration::from_millis(50);
+
+/// How a caller waits for the outcome of its request.
+struct Waiter<'w> {
+    completions: &'w Arc<CompletionQueue>,
+    deadline: Duration,
+    meter: Option<&'w Arc<dyn ResponseMeter>>,
+}
 
 impl Engine {
     /// Proposes a request of a user, and waits until it is applied. If there is no leader, or the
@@ -40,6 +47,18 @@ impl Engine {
         completions: &'e Arc<CompletionQueue>,
         timeout: Option<Duration>,
     ) -> impl Future<Output = Result<Answer, RequestError>> + Send + use<'e> {
+        self.propose_metered(by, request, completions, timeout, None)
+    }
+
+    /// As [`Engine::propose_as`], with a meter for the rows of the response.
+    pub(crate) fn propose_metered<'e>(
+        &'e self,
+        by: &AuthInfo,
+        request: Request,
+        completions: &'e Arc<CompletionQueue>,
+        timeout: Option<Duration>,
+        meter: Option<&'e Arc<dyn ResponseMeter>>,
+    ) -> impl Future<Output = Result<Answer, RequestError>> + Send + use<'e> {
         let state = self.node.status();
         if let Err(refused) = self.check_backlog(&state, &request) {
             return Either::Left(ready(Err(refused)));
@@ -49,11 +68,16 @@ impl Engine {
         let operation = operation_of(Some(&request));
         let longest = self.limits.request_timeout;
         let deadline = began + timeout.map_or(longest, |timeout| timeout.min(longest));
+        let waiter = Waiter {
+            completions,
+            deadline,
+            meter,
+        };
         let id = self.ids.next();
         let payload = self.to_entry(id, by, request);
         Either::Right(async move {
             let outcome = match payload {
-                Ok(payload) => self.propose_until(id, payload, completions, deadline).await,
+                Ok(payload) => self.propose_until(id, payload, &waiter).await,
                 Err(error) => Err(error),
             };
             let outcome = match outcome {
@@ -139,19 +163,25 @@ impl Engine {
         let payload = self.to_entry(id, &AuthInfo::of_member(), request)?;
         let deadline = self.clock.now() + self.limits.request_timeout;
         let proposal = Proposal::in_term(ProposalId(id), payload, term);
-        self.offer(proposal, completions, deadline)
+        self.offer(
+            proposal,
+            &Waiter {
+                completions,
+                deadline,
+                meter: None,
+            },
+        )
     }
 
     async fn propose_until(
         &self,
         id: u64,
         payload: Bytes,
-        completions: &Arc<CompletionQueue>,
-        deadline: Duration,
+        waiter: &Waiter<'_>,
     ) -> Result<Answer, RequestError> {
         loop {
             let proposal = Proposal::normal(ProposalId(id), payload.clone());
-            let offered = self.offer(proposal, completions, deadline)?;
+            let offered = self.offer(proposal, waiter)?;
             // If the proposal was dropped, the request is not in the log and never will be, so it
             // can be proposed again.
             let reason = match offered.await.map_err(|_| ApiError::Stopped)? {
@@ -162,7 +192,7 @@ impl Engine {
             match reason {
                 DropReason::TermEnded => {}
                 DropReason::NoLeader => {
-                    if self.clock.now() + NO_LEADER_PAUSE >= deadline {
+                    if self.clock.now() + NO_LEADER_PAUSE >= waiter.deadline {
                         return Err(RequestError::Deadline);
                     }
                     // This is rare, and the future of each put would need space for the timer.
@@ -177,13 +207,17 @@ impl Engine {
     fn offer(
         &self,
         proposal: Proposal,
-        completions: &Arc<CompletionQueue>,
-        deadline: Duration,
+        waiter: &Waiter<'_>,
     ) -> Result<oneshot::Receiver<Outcome>, RequestError> {
         let ProposalId(id) = proposal.id;
         let receiver = self
             .pending_requests
-            .insert(id, completions.clone(), deadline)
+            .insert_metered(
+                id,
+                waiter.completions.clone(),
+                waiter.deadline,
+                waiter.meter.cloned(),
+            )
             .map_err(request_error)?;
         self.metrics.server.proposals_pending.inc();
         if self.node.propose(proposal).is_err() {

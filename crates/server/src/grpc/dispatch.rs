@@ -334,9 +334,12 @@ async fn route(call: &Call, body: RequestBody) -> Answered {
         }
         Rpc::Put => {
             let request = call.read(body).await?;
-            reply::message(&kv::put(call, request).await?)
+            kv::put(call, request).await
         }
-        Rpc::DeleteRange => call.unary(body, kv::delete_range).await,
+        Rpc::DeleteRange => {
+            let request = call.read(body).await?;
+            Box::pin(kv::delete_range(call, request)).await
+        }
         Rpc::Txn => {
             let request = call.decode(call.message(body).await?, decode_txn)?;
             kv::txn(call, request).await

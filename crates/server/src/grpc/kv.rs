@@ -7,18 +7,15 @@ use ferrod_metrics::Operation;
 use ferrod_mvcc::{RangeResult, Reader, RowRef};
 use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
-use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{
-    CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest,
-    PutResponse, RangeRequest, TxnRequest,
+    CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
 };
 use ferrod_store::quota::{TxnKind, put_cost, txn_cost, txn_kind};
-use ferrod_store::{Answer, authorize, validate};
+use ferrod_store::{authorize, trial, validate};
 use http::Response;
 use tonic::Status;
 
 use super::dispatch::Call;
-use super::propose::mismatched;
 use super::range_reply::RangeReply;
 use super::reply::{self, ReplyBody};
 use super::status;
@@ -91,22 +88,26 @@ fn read_range(
     Ok((rows, found))
 }
 
-pub(super) async fn put(call: &Call, request: PutRequest) -> Result<PutResponse, Status> {
+pub(super) async fn put(call: &Call, request: PutRequest) -> Result<Response<ReplyBody>, Status> {
     let worker = &call.worker;
     worker
         .engine
         .make_room(put_cost(&request), &worker.completions)
         .await?;
     validate::put(&request).map_err(status::of)?;
-    Ok(call.propose(request).await?)
+    if request.prev_kv {
+        // Boxed, so that it takes no space in the future of each put.
+        return Box::pin(call.propose_for_rows(request)).await;
+    }
+    reply::message(&call.propose(request).await?)
 }
 
 pub(super) async fn delete_range(
     call: &Call,
     request: DeleteRangeRequest,
-) -> Result<DeleteRangeResponse, Status> {
+) -> Result<Response<ReplyBody>, Status> {
     validate::delete_range(&request).map_err(status::of)?;
-    Ok(call.propose(request).await?)
+    call.propose_for_rows(request).await
 }
 
 pub(super) async fn txn(call: &Call, request: TxnRequest) -> Result<Response<ReplyBody>, Status> {
@@ -118,14 +119,10 @@ pub(super) async fn txn(call: &Call, request: TxnRequest) -> Result<Response<Rep
     validate::txn(&request, engine.limits.txn_ops_max).map_err(status::of)?;
     let kind = txn_kind(&request);
     if kind == TxnKind::Write {
-        return match call.propose_any(Request::Txn(request)).await? {
-            Answer::Txn(mut answer) => {
-                engine.fill(&mut answer.header);
-                reply::message(&answer)
-            }
-            Answer::TooLong(len) => Err(reply::too_long(len, reply::MESSAGE_BYTES_MAX)),
-            _ => Err(mismatched().into()),
-        };
+        if trial::is_needed(&request) {
+            Box::pin(call.try_txn(&request)).await?;
+        }
+        return call.propose_for_rows(request).await;
     }
     if kind == TxnKind::LinearizableRead {
         worker.barrier(call.options.timeout).await?;

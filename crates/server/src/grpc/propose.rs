@@ -15,7 +15,8 @@ use ferrod_proto::etcdserverpb::{
     AuthUserGrantRoleResponse, AuthUserListRequest, AuthUserListResponse,
     AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse, CompactionRequest, CompactionResponse,
     DeleteRangeRequest, DeleteRangeResponse, LeaseGrantRequest, LeaseGrantResponse,
-    LeaseRevokeRequest, LeaseRevokeResponse, PutRequest, PutResponse, ResponseHeader,
+    LeaseRevokeRequest, LeaseRevokeResponse, PutRequest, PutResponse, ResponseHeader, TxnRequest,
+    TxnResponse,
 };
 use ferrod_store::Answer;
 use futures_util::FutureExt;
@@ -59,7 +60,7 @@ pub(super) fn mismatched() -> RequestError {
 
 /// A request that is applied by all members, and has one kind of response.
 pub(super) trait LogRequest {
-    type Response;
+    type Response: prost::Message;
 
     fn into_request(self) -> Request;
 
@@ -94,6 +95,7 @@ macro_rules! log_requests {
 
 log_requests! {
     PutRequest => Put(PutResponse),
+    TxnRequest => Txn(TxnResponse),
     DeleteRangeRequest => DeleteRange(DeleteRangeResponse),
     CompactionRequest => Compaction(CompactionResponse),
     LeaseGrantRequest => LeaseGrant(LeaseGrantResponse),

@@ -39,10 +39,43 @@ pub(crate) fn of_store(recovery: &RecoveryState, error: ferrod_store::Error) -> 
     recovery.check_error(&error);
     match error {
         ferrod_store::Error::Refused(error) => of(error),
-        ferrod_store::Error::TooLong(len) => reply::too_long(len, reply::MESSAGE_BYTES_MAX),
+        ferrod_store::Error::TooLong(len) => response_too_long(len),
         ferrod_store::Error::Storage(error) => read_failed(error),
         ferrod_store::Error::Malformed { .. } => damaged(&error),
     }
+}
+
+/// The status for a transaction whose response was given up after this many bytes.
+pub(crate) fn response_too_long(bytes: usize) -> Status {
+    if bytes > reply::MESSAGE_BYTES_MAX {
+        return reply::too_long(bytes, reply::MESSAGE_BYTES_MAX);
+    }
+    Status::resource_exhausted(format!(
+        "etcdserver: txn response is too large: beyond its first {} MiB it may contain each key-value only once",
+        ferrod_store::REPEATED_BYTES_MAX >> 20
+    ))
+}
+
+/// The status for a transaction whose trial has exceeded its limit of work.
+pub(crate) fn txn_reads_too_much() -> Status {
+    Status::resource_exhausted(
+        "etcdserver: txn compares and reads too much for one that writes: split it, or read in a txn without writes",
+    )
+}
+
+/// The status for a transaction whose puts would write too many stored values anew.
+pub(crate) fn txn_keeps_too_much() -> Status {
+    Status::resource_exhausted(format!(
+        "etcdserver: txn keeps more than {} MiB of values with ignore_value: split it",
+        ferrod_store::trial::KEPT_BYTES_MAX >> 20
+    ))
+}
+
+/// The status for a write that has taken effect, but whose response was given up.
+pub(crate) fn applied_without_response() -> Status {
+    Status::resource_exhausted(
+        "etcdserver: request was applied, but its response is too large, or the client has too many unread ones",
+    )
 }
 
 fn read_failed(error: ferrod_mvcc::Error) -> Status {

@@ -22,7 +22,7 @@ use crate::answer::header;
 use crate::cluster::is_version;
 use crate::convert::read_error;
 use crate::recover::{CLUSTER_VERSION, DOWNGRADE, DowngradeRow, lease_row_key};
-use crate::{Alarms, Answer, ApplyResult, Effect, Error, Member};
+use crate::{Alarms, Answer, ApplyResult, Effect, Error, Member, Recipient};
 
 impl Store {
     pub(super) fn compact(&mut self, request: &CompactionRequest) -> Result<ApplyResult, Error> {
@@ -65,10 +65,10 @@ impl Store {
         request: &LeaseRevokeRequest,
     ) -> Result<ApplyResult, Error> {
         let id = LeaseId(request.id);
-        let ((), done) = self.write(|write| {
+        let ((), done) = self.write(Recipient::Waiting, |write| {
             let keys = write.leases.write().revoke(id).map_err(lease_error)?;
             for key in keys {
-                write.delete(KeyRange::Single(&key), false)?;
+                write.delete(KeyRange::Single(&key))?;
             }
             Ok(())
         })?;

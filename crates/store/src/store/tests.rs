@@ -7,6 +7,7 @@ mod model;
 mod operations;
 mod parse;
 mod property;
+mod responses;
 mod session;
 mod show;
 mod strict;

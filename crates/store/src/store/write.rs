@@ -9,19 +9,22 @@ use ferrod_proto::etcdserverpb::{
     ResponseHeader, ResponseOp, TxnRequest, TxnResponse, request_op::Request,
     response_op::Response,
 };
+use ferrod_proto::mvccpb::KeyValue;
 
 use super::{SharedLeases, Store};
-use crate::answer::{ResponseBudget, header};
+use crate::answer::header;
 use crate::convert::key_value;
 use crate::read::read_range;
+use crate::response::ResponseBudget;
 use crate::rows::{RowCallback, Rows};
 use crate::txn::{self, TxnPath, looks_back};
-use crate::{Answer, ApplyResult, Error, Operations};
+use crate::{Answer, ApplyResult, Error, Operations, Recipient};
 
 impl Store {
     /// Runs a write transaction on keys and leases, and commits it if `run` succeeds.
     pub(super) fn write<A>(
         &mut self,
+        recipient: Recipient,
         run: impl FnOnce(&mut Write<'_>) -> Result<A, Error>,
     ) -> Result<(A, WriteEffects), Error> {
         let compacted = self.keyspace.compacted();
@@ -29,7 +32,7 @@ impl Store {
             txn: self.keyspace.write(),
             leases: &self.leases,
             compacted,
-            room: ResponseBudget::default(),
+            room: ResponseBudget::new(recipient),
             operations: Operations::default(),
         };
         let answer = run(&mut write)?;
@@ -38,12 +41,17 @@ impl Store {
         let done = WriteEffects {
             changes,
             operations,
+            given_up: write.room.is_exceeded().then(|| write.room.bytes()),
         };
         Ok((answer, done))
     }
 
-    pub(super) fn put(&mut self, request: &PutRequest) -> Result<ApplyResult, Error> {
-        let (answer, done) = self.write(|write| {
+    pub(super) fn put(
+        &mut self,
+        request: &PutRequest,
+        recipient: Recipient,
+    ) -> Result<ApplyResult, Error> {
+        let (answer, done) = self.write(recipient, |write| {
             txn::check_put(write, request)?;
             write.put(request)
         })?;
@@ -53,26 +61,26 @@ impl Store {
     pub(super) fn delete_range(
         &mut self,
         request: &DeleteRangeRequest,
+        recipient: Recipient,
     ) -> Result<ApplyResult, Error> {
-        let (answer, done) = self.write(|write| write.delete_range(request))?;
+        let (answer, done) = self.write(recipient, |write| write.delete_range(request))?;
         Ok(done.with(Answer::DeleteRange(answer)))
     }
 
-    pub(super) fn txn(&mut self, request: &TxnRequest) -> Result<ApplyResult, Error> {
+    pub(super) fn txn(
+        &mut self,
+        request: &TxnRequest,
+        recipient: Recipient,
+    ) -> Result<ApplyResult, Error> {
         let mut checks = Operations::default();
-        let (answer, done) = self.write(|write| {
+        let (answer, done) = self.write(recipient, |write| {
             let path = txn::choose(write, request)?;
             txn::check(write, request, &path)?;
             checks = std::mem::take(&mut write.operations).end();
-            let answer = write.run(request, &path)?;
-            Ok(if write.room.is_exceeded() {
-                Answer::TooLong(write.room.taken())
-            } else {
-                Answer::Txn(answer)
-            })
+            write.run(request, &path)
         })?;
         let operations = checks.and(done.operations);
-        Ok(done.with(answer).with_operations(operations))
+        Ok(done.with(Answer::Txn(answer)).with_operations(operations))
     }
 }
 
@@ -80,10 +88,13 @@ impl Store {
 pub(super) struct WriteEffects {
     pub(super) changes: Changes,
     operations: Operations,
+    /// The bytes of rows after which the response was given up, if it was.
+    given_up: Option<usize>,
 }
 
 impl WriteEffects {
     pub(super) fn with(self, answer: Answer) -> ApplyResult {
+        let answer = self.given_up.map_or(answer, Answer::TooLong);
         let applied = ApplyResult::answer(answer).with_changes(self.changes);
         applied.with_operations(self.operations)
     }
@@ -134,13 +145,9 @@ impl Rows for Write<'_> {
 impl Write<'_> {
     /// Writes a key. The header contains the revision that the transaction has reached so far.
     pub(super) fn put(&mut self, request: &PutRequest) -> Result<PutResponse, Error> {
-        let previous = if request.prev_kv || request.ignore_value {
-            self.txn
-                .get(&request.key)
-                .map_err(Error::Storage)?
-                .map(key_value)
-        } else {
-            None
+        let previous = match request.prev_kv {
+            true => self.previous(KeyRange::Single(&request.key))?.pop(),
+            false => None,
         };
         let lease = if request.ignore_lease {
             self.leases
@@ -152,10 +159,11 @@ impl Write<'_> {
         };
         // A key that the same transaction has deleted has no value to keep, so it gets an empty
         // one.
-        let kept = previous
-            .as_ref()
-            .map(|kv| kv.value.clone())
-            .unwrap_or_default();
+        let kept = match request.ignore_value {
+            true => self.txn.get(&request.key).map_err(Error::Storage)?,
+            false => None,
+        };
+        let kept = kept.map(|row| key_value(row).value).unwrap_or_default();
         let value = if request.ignore_value {
             &kept
         } else {
@@ -167,7 +175,7 @@ impl Write<'_> {
         self.attach(&request.key, lease)?;
         Ok(PutResponse {
             header: header(self.txn.revision()),
-            prev_kv: previous.filter(|_| request.prev_kv),
+            prev_kv: previous,
         })
     }
 
@@ -190,25 +198,39 @@ impl Write<'_> {
         request: &DeleteRangeRequest,
     ) -> Result<DeleteRangeResponse, Error> {
         let range = KeyRange::from_request(&request.key, &request.range_end);
-        let deleted = self.delete(range, request.prev_kv)?;
+        self.operations.ranges += u64::from(request.prev_kv);
+        let prev_kvs = match request.prev_kv {
+            true => self.previous(range)?,
+            false => Vec::new(),
+        };
+        let deleted = self.delete(range)?;
         Ok(DeleteRangeResponse {
             header: header(self.txn.revision()),
-            deleted: deleted.count,
-            prev_kvs: deleted.previous.into_iter().map(key_value).collect(),
+            deleted,
+            prev_kvs,
         })
     }
 
-    pub(super) fn delete(
-        &mut self,
-        range: KeyRange<'_>,
-        want_previous: bool,
-    ) -> Result<ferrod_mvcc::Deleted, Error> {
+    /// Reads the rows that a write is about to replace, as far as the response takes them.
+    fn previous(&mut self, range: KeyRange<'_>) -> Result<Vec<KeyValue>, Error> {
+        let mut rows = Vec::new();
+        if !self.room.is_exceeded() {
+            let room = &mut self.room;
+            let read = self.txn.range(&RangeQuery::new(range), &mut |row| {
+                rows.extend(room.take(&row))
+            });
+            read.map_err(Error::Storage)?;
+        }
+        Ok(rows)
+    }
+
+    /// Deletes the keys in a range, and returns their number.
+    pub(super) fn delete(&mut self, range: KeyRange<'_>) -> Result<i64, Error> {
         self.operations.deletes += 1;
-        self.operations.ranges += u64::from(want_previous);
         let before = self.txn.changes().len();
         let deleted = self
             .txn
-            .delete_range(range, want_previous)
+            .delete_range(range, false)
             .map_err(Error::Storage)?;
         let mut leases = self.leases.write();
         if !leases.is_empty() {
@@ -216,13 +238,13 @@ impl Write<'_> {
                 leases.detach(&change.key());
             }
         }
-        Ok(deleted)
+        Ok(deleted.count)
     }
 
     /// Executes the operations of the chosen branches, in order, depth first.
     ///
-    /// If the response becomes too long, it cannot be sent any more, so later ranges are skipped.
-    /// The writes still take effect.
+    /// Once the response is given up, ranges are skipped. They have been checked, so none could have
+    /// failed, and the writes take effect as on all other members.
     pub(super) fn run(
         &mut self,
         request: &TxnRequest,
@@ -264,13 +286,12 @@ impl Write<'_> {
     }
 
     fn read(&mut self, request: &RangeRequest) -> Result<RangeResponse, Error> {
-        let mut room = std::mem::take(&mut self.room);
-        let response = if room.is_exceeded() {
-            Ok(RangeResponse::default())
-        } else {
-            read_range(self, request, &mut room)
-        };
-        self.room = room;
-        response
+        self.operations.ranges += 1;
+        if self.room.is_exceeded() {
+            return Ok(RangeResponse::default());
+        }
+        read_range(request, &mut self.room, |query, sink| {
+            self.txn.range(query, sink)
+        })
     }
 }

@@ -20,6 +20,14 @@ pub(super) fn all_hold(rows: &mut dyn Rows, compares: &[Compare]) -> Result<bool
     Ok(true)
 }
 
+/// Whether a comparison reads stored rows. Only values and leases are not in the key index.
+pub(crate) fn needs_rows(compare: &Compare) -> bool {
+    matches!(
+        compare.target(),
+        CompareTarget::Value | CompareTarget::Lease
+    )
+}
+
 /// Rows in the first page of a range. Each further page is twice as long.
 const PAGE_ROWS: i64 = 16;
 
@@ -64,11 +72,7 @@ fn page(
     limit: i64,
 ) -> Result<Page, Error> {
     let query = RangeQuery {
-        // Values and leases are only in the stored row, all else is in the key index.
-        keys_only: !matches!(
-            compare.target(),
-            CompareTarget::Value | CompareTarget::Lease
-        ),
+        keys_only: !needs_rows(compare),
         limit,
         ..RangeQuery::new(range)
     };

@@ -13,7 +13,7 @@ use ferrod_proto::etcdserverpb::{
 };
 use prost::Message;
 
-use crate::{ApplyResult, Cluster, Member, MemberChange, Store, StoredConfState};
+use crate::{ApplyResult, Cluster, Member, MemberChange, Recipient, Store, StoredConfState};
 
 /// Compactions take such small steps that other events happen in between.
 const OPTIONS: KeySpaceOptions = KeySpaceOptions {
@@ -59,6 +59,8 @@ pub(super) struct Session {
     unflushed: Vec<(Entry, String)>,
     /// The result of the last entry.
     pub(super) last: Option<ApplyResult>,
+    /// The client of each entry.
+    pub(super) recipient: Recipient,
 }
 
 /// The state that the log determines. Equal members have equal states.
@@ -85,6 +87,7 @@ impl Session {
             index: 0,
             unflushed: Vec::new(),
             last: None,
+            recipient: Recipient::Waiting,
         }
     }
 
@@ -100,7 +103,8 @@ impl Session {
         self.last = None;
         let shown = match entry.clone() {
             Entry::Request(payload) => {
-                let applied = Store::decode(payload).and_then(|entry| self.store.apply(entry));
+                let applied = Store::decode(payload)
+                    .and_then(|entry| self.store.apply_for(entry, self.recipient));
                 match applied {
                     Ok(applied) => format!("{:?}", self.last.insert(applied)),
                     Err(error) => format!("{error:?}"),
