@@ -196,6 +196,11 @@ impl KeySpace {
         self.compacted
     }
 
+    /// Returns how many keys exist, including changes that are not published yet.
+    pub fn key_count(&self) -> u64 {
+        self.index.totals().live
+    }
+
     /// Returns the last entry whose effects were published, or were durable at the start.
     pub fn applied(&self) -> EntryId {
         self.applied

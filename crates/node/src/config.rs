@@ -43,6 +43,10 @@ pub struct NodeConfig {
     /// Set for a member that has lost its log: it neither votes nor campaigns until it has applied
     /// this index.
     pub recovery_target: Option<LogIndex>,
+    /// Whether a member with an empty log gets a snapshot, even if the leader still has all entries.
+    /// Set this if a state machine may have data before the first entry, as after a restore: the
+    /// entries alone would not bring them.
+    pub snapshot_for_empty_log: bool,
     /// Limits of queues and batches.
     pub limits: NodeLimits,
     /// Receives raft's own log; `None` drops it.
@@ -119,6 +123,7 @@ impl NodeConfig {
             read_retry_ticks: 5,
             proposal_wait_ticks: 70,
             recovery_target: None,
+            snapshot_for_empty_log: false,
             limits: NodeLimits::default(),
             log: None,
         }

@@ -128,6 +128,9 @@ impl Core {
         if before.1.is_none() {
             log.forget_first();
         }
+        if config.snapshot_for_empty_log {
+            log.withhold_first_entry();
+        }
         let raft = RawNode::new(&raft_config, log, &logger::logger(config.log.clone()))
             .map_err(|error| Error::Config(error.to_string()))?;
         let mut core = Core {

@@ -18,6 +18,7 @@ use super::directory::{ActivityChange, Peer, PeerDirectory};
 use super::encryption::PeerDialer;
 use super::lane::Lane;
 use super::newcomer::Newcomer;
+use super::origin::Origin;
 use super::protocol::{PROTOCOL, PROTOCOL_MIN};
 use super::received_requests::ReceivedRequests;
 use super::snapshot_storage::SnapshotStorage;
@@ -142,6 +143,7 @@ impl PeerContext {
             protocol_min: PROTOCOL_MIN,
             newcomer: self.newcomer.is_newcomer(),
             incarnation: Some(self.incarnation.current().to_wire()),
+            origin: Some(self.newcomer.origin().to_wire()),
         }
     }
 
@@ -169,6 +171,7 @@ impl PeerContext {
         if hello.newcomer && self.has_lived(from) {
             return Err(self.not_a_newcomer());
         }
+        self.check_origin(hello)?;
         let Some(lane) = Lane::from_wire(hello.lane) else {
             return refuse(Reason::Malformed, "unknown lane".to_owned());
         };
@@ -180,6 +183,22 @@ impl PeerContext {
             Some(peer) => Ok((peer, lane)),
             None => refuse(Reason::Malformed, "sender not found".to_owned()),
         }
+    }
+
+    /// Refuses a caller that began with other data, if one of the two is new. Later an origin says
+    /// little: the member may have received the state of another one since.
+    fn check_origin(&self, hello: &Hello) -> Result<(), Refusal> {
+        let (own, theirs) = (self.newcomer.origin(), Origin::from_wire(hello.origin));
+        let is_first_meeting = hello.newcomer || self.newcomer.is_newcomer();
+        if !is_first_meeting || !own.contradicts(theirs) {
+            return Ok(());
+        }
+        let (local, from) = (self.local, MemberId(hello.from));
+        let text = format!("member {from} began with {theirs}, and member {local} with {own}");
+        if self.cluster.load().members.present.contains_key(&from.0) {
+            self.newcomer.differs_from(from, text.clone());
+        }
+        Err(self.refusal(Reason::Origin, text))
     }
 
     pub(crate) fn refusal(&self, reason: Reason, text: String) -> Refusal {

@@ -293,6 +293,11 @@ impl PeerLink {
             let text = newcomer::has_lived(self.context.local);
             self.context.fatal.send_replace(Some(text));
         }
+        if refusal.reason() == Reason::Origin && is_own {
+            self.context
+                .newcomer
+                .differs_from(self.peer.id, refusal.text.clone());
+        }
         if refusal.reason() == Reason::RolledBack && is_own {
             self.context.rolled_back(self.peer.id, refusal).await;
         }
@@ -349,6 +354,9 @@ fn log_message(reason: Reason) -> &'static str {
             "request sent was ignored by remote peer due to server version incompatibility"
         }
         Reason::Removed => "request sent was ignored by remote peer since this member was removed",
+        Reason::Origin => {
+            "request sent was ignored by remote peer since the two began with different data"
+        }
         Reason::LostData | Reason::RolledBack | Reason::Malformed | Reason::Unknown => {
             "request sent was ignored by remote peer"
         }

@@ -7,17 +7,24 @@
 //! publishes its client URLs only after a majority, including itself, has accepted it as new. From
 //! then on it is an ordinary member.
 //!
+//! Members that began with different data refuse each other then, too (`origin.rs`).
+//!
 //! Source: promise P-M-02.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ferrod_node::MemberId;
 use parking_lot::Mutex;
+
+use crate::Origin;
 
 /// Whether this member announces itself as new, and the members that have accepted that.
 pub struct Newcomer {
     /// `None` if the member is not new.
     accepted: Mutex<Option<BTreeSet<MemberId>>>,
+    origin: Origin,
+    /// The members that began with other data, each with the difference in words.
+    differing: Mutex<BTreeMap<MemberId, String>>,
 }
 
 impl Newcomer {
@@ -26,7 +33,32 @@ impl Newcomer {
         let accepted = is_newcomer.then(BTreeSet::new);
         Newcomer {
             accepted: Mutex::new(accepted),
+            origin: Origin::Unknown,
+            differing: Mutex::default(),
         }
+    }
+
+    /// Sets what the log of this member began with.
+    #[must_use]
+    pub fn with_origin(self, origin: Origin) -> Newcomer {
+        Newcomer { origin, ..self }
+    }
+
+    /// What the log of this member began with.
+    pub fn origin(&self) -> Origin {
+        self.origin
+    }
+
+    /// A member began with other data.
+    pub(crate) fn differs_from(&self, peer: MemberId, difference: String) {
+        if self.is_newcomer() {
+            self.differing.lock().insert(peer, difference);
+        }
+    }
+
+    /// The members that began with other data, each with the difference in words.
+    pub fn differing(&self) -> BTreeMap<MemberId, String> {
+        self.differing.lock().clone()
     }
 
     /// Whether this member announces itself as new.
@@ -36,6 +68,7 @@ impl Newcomer {
 
     /// A member has accepted the hello.
     pub(crate) fn accepted_by(&self, peer: MemberId) {
+        self.differing.lock().remove(&peer);
         if let Some(accepted) = &mut *self.accepted.lock() {
             accepted.insert(peer);
         }

@@ -139,7 +139,11 @@ impl PeerDialer {
         Err(last.into())
     }
 
-    fn connect_for_requests(&self, url: &str, timeout: Duration) -> BoxFuture<Channel, Status> {
+    pub(crate) fn connect_for_requests(
+        &self,
+        url: &str,
+        timeout: Duration,
+    ) -> BoxFuture<Channel, Status> {
         let endpoint = self.endpoint(url, ReceivedBytes::default());
         Box::pin(async move {
             let (endpoint, connector) = endpoint.map_err(Status::unavailable)?;

@@ -322,6 +322,7 @@ fn log_message(reason: Reason) -> &'static str {
         Reason::RolledBack => {
             "rejected stream from remote peer because its data are an older copy of them"
         }
+        Reason::Origin => "rejected stream from remote peer because it began with other data",
         Reason::Malformed | Reason::Unknown => "rejected message from remote peer",
     }
 }

@@ -7,6 +7,7 @@
 //!
 //! Start reading in `scheduler.rs` for the leader, and in `receive.rs` for the receiver.
 
+mod newest;
 mod rate_limiter;
 mod receive;
 mod reverse;
@@ -16,6 +17,7 @@ mod send;
 use ferrod_node::{MemberId, PeerMessage, SnapshotMeta};
 use tokio::sync::mpsc;
 
+pub use newest::NewestState;
 pub(crate) use receive::{SnapshotReplies, receive};
 pub(crate) use reverse::{fetch, give};
 pub(crate) use scheduler::SnapshotScheduler;

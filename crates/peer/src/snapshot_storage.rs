@@ -6,6 +6,7 @@ use ferrod_mvcc::Views;
 use ferrod_mvcc::backend::Backend;
 use ferrod_snapshot::Receiver;
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 use tonic::Status;
 
 /// The storage from which snapshots are exported, and into which they are received.
@@ -15,11 +16,18 @@ pub struct SnapshotStorage {
     pub(crate) incoming: IncomingSnapshots,
     /// Limit of the size of a received chunk, which contains at least one row.
     pub(crate) chunk_bytes_max: usize,
+    /// The permit to send the newest state to a member that asks for it.
+    pub(crate) newest_permit: Arc<Semaphore>,
 }
 
 /// Lower limit of the size of a chunk, because the limit of requests may have been higher when a
 /// row was written.
 const CHUNK_BYTES_MIN: usize = 64 << 20;
+
+/// Limit of the size of a received chunk, for this limit of the size of a request.
+pub(crate) fn chunk_bytes_max(request_bytes_max: usize) -> usize {
+    CHUNK_BYTES_MIN.max(4 * request_bytes_max)
+}
 
 impl SnapshotStorage {
     /// The storage of this member. `request_bytes_max` is the limit of the size of a request.
@@ -32,7 +40,8 @@ impl SnapshotStorage {
             views,
             backend,
             incoming: IncomingSnapshots::default(),
-            chunk_bytes_max: CHUNK_BYTES_MIN.max(4 * request_bytes_max),
+            chunk_bytes_max: chunk_bytes_max(request_bytes_max),
+            newest_permit: Arc::new(Semaphore::new(1)),
         }
     }
 }

@@ -115,6 +115,24 @@ impl RecoveredLog {
         last.or(snapshot).unwrap_or_default()
     }
 
+    /// Returns whether the log has all entries from index 1 on, so that a new state machine could
+    /// apply them.
+    #[must_use]
+    pub fn is_whole(&self) -> bool {
+        self.first() == Some(LogIndex(1))
+    }
+
+    /// Returns whether a state machine that has applied this entry can continue with this log.
+    #[must_use]
+    pub fn contains(&self, index: LogIndex, term: Term) -> bool {
+        let snapshot = self
+            .snapshot
+            .iter()
+            .map(|snapshot| (snapshot.index, snapshot.term));
+        let entries = self.entries.iter().map(|entry| (entry.index, entry.term));
+        snapshot.chain(entries).any(|known| known == (index, term))
+    }
+
     /// Returns the index of the first entry, or the one after the snapshot if there are no entries.
     fn first(&self) -> Option<LogIndex> {
         let first = self.entries.first().map(|entry| entry.index);

@@ -6,6 +6,9 @@
 //! stops it. The next start finds the marker, and the member neither votes nor answers clients
 //! until it has caught up with everything that it may have acknowledged.
 //!
+//! A member whose log is right and whose state is wrong writes a [`ReplacementMarker`] instead, and
+//! replaces only its database.
+//!
 //! [`StateFile`] is the format of the marker, and of the other small files that a member must read
 //! before it opens its log.
 //!
@@ -23,8 +26,10 @@
 
 mod marker;
 mod recovery;
+mod replacement;
 mod state_file;
 
 pub use marker::{RecoveryMarker, ReplacementPlan};
 pub use recovery::RecoveryState;
+pub use replacement::ReplacementMarker;
 pub use state_file::{Contents, StateFile};

@@ -10,7 +10,7 @@ use ferrod_node::RECOVERY_VOTERS_MIN;
 use ferrod_store::ClusterView;
 use tokio::sync::watch;
 
-use crate::RecoveryMarker;
+use crate::{RecoveryMarker, ReplacementMarker};
 
 /// Whether this member is recovering, and how it stops when it finds that it must recover.
 pub struct RecoveryState {
@@ -94,6 +94,27 @@ impl RecoveryState {
                  restore its latest data, or remove it from the cluster and add it again with an empty directory"
             ));
         }
+    }
+
+    /// Writes a [`ReplacementMarker`] and stops the member, so that its next start replaces its
+    /// database by that of one of the `sources`, each an id with a peer URL.
+    ///
+    /// Waits for the disk.
+    pub fn require_replacement(&self, reason: &str, sources: Vec<(u64, String)>) {
+        let marker = ReplacementMarker {
+            reason: reason.to_owned(),
+            sources,
+            number: None,
+            aside: false,
+        };
+        if let Err(error) = marker.write(&self.dir) {
+            // Without a marker, the next start finds the difference again.
+            let error = error_chain(&error);
+            tracing::error!(error, "failed to write the replacement marker");
+        }
+        self.stop(format!(
+            "this member takes the state of another one at its next start: {reason}"
+        ));
     }
 
     /// Requires recovery if an error reports damage.

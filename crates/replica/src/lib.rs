@@ -33,6 +33,7 @@ mod operation;
 mod pending_requests;
 mod read_index;
 mod replica;
+mod start_summaries;
 mod watch;
 
 pub use completions::{
@@ -47,4 +48,5 @@ pub use operation::{count_operations, operation_of};
 pub use pending_requests::{PendingRequests, ResponseMeter};
 pub use read_index::ReadIndexBatcher;
 pub use replica::{Replica, ReplicaParts, StorageQuota};
+pub use start_summaries::StartSummaries;
 pub use watch::{StreamRequest, WatchStreams};

@@ -23,6 +23,7 @@ use ferrod_node::{
 };
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::AlarmMember;
+use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_store::{
     Alarms, Answer, ApplyResult, Effect, MemberChange, Recipient, Store, StoredConfState,
     returns_rows,
@@ -35,7 +36,7 @@ use crate::conf_changes::{log, to_member_change};
 use crate::watch::event_batch;
 use crate::{
     CompletedRequest, CompletionQueue, ConfChangeOutcome, ConfChanges, Lessor, PendingRequests,
-    ProposalError, ReadIndexBatcher, count_operations, operation_of,
+    ProposalError, ReadIndexBatcher, StartSummaries, count_operations, operation_of,
 };
 
 /// The state of a replica, and the parts of the member that it updates.
@@ -79,6 +80,7 @@ pub struct Replica {
     leader: MemberId,
     /// The time that the running compaction has spent on the key index.
     indexing: Option<Duration>,
+    summaries: Arc<StartSummaries>,
 }
 
 impl StateMachine for Replica {
@@ -186,7 +188,14 @@ impl Replica {
             parts,
             leader: MemberId::NONE,
             indexing: None,
+            summaries: Arc::default(),
         }
+    }
+
+    /// A handle to the summaries of the state at the starts of members, for any thread.
+    #[must_use]
+    pub fn summaries(&self) -> Arc<StartSummaries> {
+        self.summaries.clone()
     }
 
     /// Returns the effect of a membership change, if it is allowed. All members ignore an entry
@@ -305,11 +314,15 @@ impl Replica {
             true => self.parts.pending_requests.recipient(id),
             false => (Recipient::Waiting, None),
         };
+        let is_start = matches!(entry.request, Some(Request::ClusterMemberAttrSet(_)));
         let applied = self
             .parts
             .store
             .apply_for(entry, recipient)
             .map_err(failed)?;
+        if is_start {
+            self.summaries.push(index, self.parts.store.summary());
+        }
         if let (Some(meter), Ok(answer)) = (meter, &applied.answer) {
             meter.add(answer.row_bytes());
         }

@@ -11,19 +11,30 @@
 //! alarm names the others. Each of them verifies this, and recovers from its peers (`report.rs`).
 //! Without a majority, the alarm names no member.
 //!
+//! Hashes cover only keys, and take long. So a starting member first compares a summary of its whole
+//! state (`summaries.rs`).
+//!
 //! Source: etcd's corruption checks, and fault D-23.
 
 mod comparison;
 mod hashes;
 mod hashing;
 mod report;
+mod summaries;
+mod summary_verdict;
 mod verdict;
 
-pub(crate) use comparison::{check_before_serving, compare, request_comparison};
+pub(crate) use comparison::{
+    check_against_leader, check_before_serving, compare, request_comparison,
+};
 pub(crate) use hashing::start as start_hashing;
+pub(crate) use summaries::SummaryComparison;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use ferrod_peer::Origin;
+use ferrod_replica::{CompletionQueue, StartSummaries};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::engine::Engine;
@@ -36,15 +47,36 @@ pub(crate) struct CorruptionChecker {
     /// Limits how many hashes of the newest state are computed at the same time, because each reads
     /// the whole store.
     hash_permits: Semaphore,
+    summaries: Arc<StartSummaries>,
+    /// What the log of this member began with.
+    origin: Origin,
+    /// Whether a majority had the same summary as this member, at any time since its start.
+    agrees_with_majority: AtomicBool,
+    /// Receives the results of proposals; no runtime waits for them.
+    completions: Arc<CompletionQueue>,
 }
 
 impl CorruptionChecker {
-    pub(crate) fn new(engine: Arc<Engine>) -> CorruptionChecker {
+    pub(crate) fn new(
+        engine: Arc<Engine>,
+        summaries: Arc<StartSummaries>,
+        origin: Origin,
+    ) -> CorruptionChecker {
         CorruptionChecker {
             engine,
             comparison_requested: Notify::new(),
             hash_permits: Semaphore::new(1),
+            summaries,
+            origin,
+            agrees_with_majority: AtomicBool::new(false),
+            completions: Arc::default(),
         }
+    }
+
+    /// Whether this member may have restored data that the majority lacks. A hash cannot tell that
+    /// from damage, so the member must not give up its state for one.
+    fn may_know_better(&self) -> bool {
+        self.origin != Origin::Empty && !self.agrees_with_majority.load(Ordering::Relaxed)
     }
 }
 

@@ -53,5 +53,5 @@ pub use member::{Member, Members};
 pub use read::read_txn;
 pub use recover::stored_members;
 pub use response::{REPEATED_BYTES_MAX, Recipient, returns_rows};
-pub use store::{LogEntry, MemberChange, SharedLeases, Store, StoredConfState};
+pub use store::{LogEntry, MemberChange, SharedLeases, Store, StoredConfState, Summary};
 pub use version::MinorVersion;

@@ -3,6 +3,7 @@
 mod install;
 mod membership;
 mod requests;
+mod summary;
 mod users;
 mod write;
 
@@ -21,6 +22,7 @@ use ferrod_proto::nested::decode_entry;
 use parking_lot::RwLock;
 
 pub use membership::{MemberChange, StoredConfState};
+pub use summary::Summary;
 
 use crate::recover::{self, Attachments};
 use crate::{Answer, ApplyResult, Cluster, ClusterView, Error, Recipient, authorize, quota};

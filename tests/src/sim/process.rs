@@ -211,6 +211,7 @@ fn node_config(host: &Host, plan: &Plan) -> NodeConfig {
     config.limits.message_bytes_max = plan.message_bytes_max;
     config.limits.inflight_messages_max = 16;
     config.limits.cached_entry_bytes_max = plan.cached_entry_bytes_max;
+    config.snapshot_for_empty_log = true;
     config.recovery_target = host.healing.map(|healing| healing.until);
     config
 }

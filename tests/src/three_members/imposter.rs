@@ -44,6 +44,7 @@ pub(super) async fn is_refused(members: &Cluster) -> Result<()> {
         protocol_min: 1,
         newcomer: false,
         incarnation: None,
+        origin: None,
     };
     let lies = [
         (

@@ -30,6 +30,8 @@ pub(super) struct MemLog {
     released: u64,
     /// Terms of all entries that are in memory or on disk, and of the one before them.
     terms: Terms,
+    /// Whether entry 1 is only applied, and never sent.
+    withholds_first_entry: bool,
     /// Memory that all `entries` take.
     bytes: u64,
     /// The state with which raft-rs starts. It is not updated later.
@@ -56,12 +58,18 @@ impl MemLog {
             before: before.0,
             released: before.0,
             terms,
+            withholds_first_entry: false,
             bytes,
             start,
             fetches: RefCell::default(),
             snapshots: SnapshotProgress::default(),
             snapshot_requests: RefCell::default(),
         }
+    }
+
+    /// Makes raft-rs send a snapshot to a member that asks for entry 1.
+    pub(super) fn withhold_first_entry(&mut self) {
+        self.withholds_first_entry = true;
     }
 
     /// Adds entries, which replace earlier ones with the same indexes.
@@ -214,7 +222,9 @@ impl raft::Storage for MemLog {
         context: GetEntriesContext,
     ) -> Result<Vec<Entry>> {
         let bytes_max = max_size.into().unwrap_or(u64::MAX);
-        if low <= self.terms.first() {
+        // Only entries for another member can be waited for.
+        let is_withheld = self.withholds_first_entry && low == 1 && context.can_async();
+        if low <= self.terms.first() || is_withheld {
             return Err(StorageError::Compacted.into());
         }
         if low <= self.before {
@@ -304,6 +314,16 @@ mod tests {
             log.entries(4, 6, None, GetEntriesContext::empty(false))
                 .is_err()
         );
+    }
+
+    #[test]
+    fn a_withheld_first_entry_is_applied_but_not_sent() {
+        let mut log = log((0, 0), 3);
+        log.withhold_first_entry();
+        assert_eq!(indexes(&log, 1, 4, u64::MAX), [1, 2, 3]);
+        let to_send = |low| log.entries(low, 4, None, GetEntriesContext::empty(true));
+        assert_eq!(to_send(1), Err(StorageError::Compacted.into()));
+        assert_eq!(to_send(2).unwrap().len(), 2);
     }
 
     #[test]

@@ -11,6 +11,7 @@ use futures_util::StreamExt as _;
 use tokio::sync::mpsc;
 use tonic::{Status, Streaming};
 
+use super::newest;
 use super::receive::{self, admit};
 use crate::context::PeerContext;
 use crate::dial::{PeerChannel, dial};
@@ -43,6 +44,9 @@ pub(crate) async fn give(
             ..Hello::default()
         },
     )?;
+    if wanted.newest {
+        return newest::give(context, peer.id()).await;
+    }
     let snapshot = peer.take_pending_snapshot();
     let snapshot = snapshot.ok_or_else(|| Status::not_found("no snapshot waits for the caller"))?;
     let given_up = |_| Status::not_found("the snapshot was cancelled");
@@ -69,6 +73,7 @@ async fn try_fetch(context: &Arc<PeerContext>, peer: &Peer) -> Result<(), LinkEr
         cluster: context.cluster_id.0,
         from: context.local.0,
         to: peer.id().0,
+        newest: false,
     });
     let _fits = replies.try_send(SnapshotReply {
         content: Some(wanted),

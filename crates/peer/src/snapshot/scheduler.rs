@@ -191,7 +191,7 @@ impl SnapshotScheduler {
 }
 
 /// Starts an export of the applied state.
-async fn prepare(snapshots: &SnapshotStorage) -> Prepared {
+pub(super) async fn prepare(snapshots: &SnapshotStorage) -> Prepared {
     // After the timeout, the export contains what is flushed.
     let _in_time = flush_applied(&snapshots.views, FLUSH_TIMEOUT).await;
     let views = snapshots.views.clone();

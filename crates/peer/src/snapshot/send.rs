@@ -35,7 +35,7 @@ const BYTES_PER_SECOND_AND_CORE: u64 = 5 << 20;
 /// uses a third of a network with 1 Gbit/s.
 const BYTES_PER_SECOND: RangeInclusive<u64> = 10 << 20..=40 << 20;
 /// Size of a message. It is small, so that a slow connection does not hold much memory.
-const PIECE_BYTES: usize = 256 << 10;
+pub(super) const PIECE_BYTES: usize = 256 << 10;
 /// Number of pieces that are read in advance.
 const PIECES_AHEAD: usize = 2;
 /// The transfer is cancelled after this number of connections without progress. The leader then
@@ -398,7 +398,7 @@ fn read_pieces(
     (sender, Ok(()))
 }
 
-fn data(piece: Bytes) -> SnapshotChunk {
+pub(super) fn data(piece: Bytes) -> SnapshotChunk {
     SnapshotChunk {
         content: Some(snapshot_chunk::Content::Data(piece)),
     }

@@ -30,6 +30,64 @@ pub struct Hello {
     /// The current start of the caller. Not set by callers that do not count their starts.
     #[prost(message, optional, tag = "11")]
     pub incarnation: ::core::option::Option<Incarnation>,
+    /// What the caller's log began with. Compared if one of the two members is a newcomer.
+    #[prost(message, optional, tag = "12")]
+    pub origin: ::core::option::Option<Origin>,
+}
+/// The state to which a member has applied the first entry of the log.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Origin {
+    #[prost(enumeration = "origin::Kind", tag = "1")]
+    pub kind: i32,
+    /// The revision of a restored state; 0 if it was not recorded.
+    #[prost(int64, tag = "2")]
+    pub revision: i64,
+    /// Equal for restored states with the same keys, users and leases.
+    #[prost(fixed64, tag = "3")]
+    pub fingerprint: u64,
+}
+/// Nested message and enum types in `Origin`.
+pub mod origin {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Kind {
+        /// The member got a snapshot, or cannot tell any more.
+        Unknown = 0,
+        Empty = 1,
+        Restored = 2,
+    }
+    impl Kind {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unknown => "KIND_UNKNOWN",
+                Self::Empty => "KIND_EMPTY",
+                Self::Restored => "KIND_RESTORED",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "KIND_UNKNOWN" => Some(Self::Unknown),
+                "KIND_EMPTY" => Some(Self::Empty),
+                "KIND_RESTORED" => Some(Self::Restored),
+                _ => None,
+            }
+        }
+    }
 }
 /// One start of a member. If the disk of a member was restored from an older copy, the members that have seen a later start detect it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -177,6 +235,8 @@ pub mod refusal {
         LostData = 6,
         /// The disk of the caller was restored from an older copy.
         RolledBack = 7,
+        /// The two members began with different data.
+        Origin = 8,
     }
     impl Reason {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -193,6 +253,7 @@ pub mod refusal {
                 Self::Malformed => "REASON_MALFORMED",
                 Self::LostData => "REASON_LOST_DATA",
                 Self::RolledBack => "REASON_ROLLED_BACK",
+                Self::Origin => "REASON_ORIGIN",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -206,6 +267,7 @@ pub mod refusal {
                 "REASON_MALFORMED" => Some(Self::Malformed),
                 "REASON_LOST_DATA" => Some(Self::LostData),
                 "REASON_ROLLED_BACK" => Some(Self::RolledBack),
+                "REASON_ORIGIN" => Some(Self::Origin),
                 _ => None,
             }
         }
@@ -424,6 +486,10 @@ pub struct SnapshotRequest {
     pub from: u64,
     #[prost(fixed64, tag = "3")]
     pub to: u64,
+    /// Asks for the newest state of the called member in place of an announced snapshot, because the caller's own state is wrong. Raft takes
+    /// no part in this, so any member can answer. Only data follow, without a header and without replies.
+    #[prost(bool, tag = "4")]
+    pub newest: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotOffer {}
@@ -448,7 +514,7 @@ pub struct PeerRequest {
     pub cluster: u64,
     #[prost(fixed64, tag = "2")]
     pub to: u64,
-    #[prost(oneof = "peer_request::Content", tags = "3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "peer_request::Content", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub content: ::core::option::Option<peer_request::Content>,
 }
 /// Nested message and enum types in `PeerRequest`.
@@ -471,11 +537,13 @@ pub mod peer_request {
         Diverged(super::DivergedRequest),
         #[prost(message, tag = "10")]
         Report(super::ReportRequest),
+        #[prost(message, tag = "11")]
+        Summary(super::SummaryRequest),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PeerResponse {
-    #[prost(oneof = "peer_response::Content", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "peer_response::Content", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub content: ::core::option::Option<peer_response::Content>,
 }
 /// Nested message and enum types in `PeerResponse`.
@@ -500,6 +568,8 @@ pub mod peer_response {
         AlsoRecovering(super::AlsoRecovering),
         #[prost(message, tag = "9")]
         Report(super::ReportResponse),
+        #[prost(message, tag = "10")]
+        Summary(super::SummaryResponse),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -625,6 +695,38 @@ pub struct StateHashResponse {
     pub known: bool,
     #[prost(fixed32, tag = "2")]
     pub hash: u32,
+}
+/// Asks for the summary that the member made when it applied the entry by which a starting member has published its name.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SummaryRequest {
+    #[prost(uint64, tag = "1")]
+    pub index: u64,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SummaryResponse {
+    /// Not set if the member did not apply this entry in its current run.
+    #[prost(message, optional, tag = "1")]
+    pub summary: ::core::option::Option<StateSummary>,
+    #[prost(message, optional, tag = "2")]
+    pub origin: ::core::option::Option<Origin>,
+}
+/// The numbers and checksums of `Summary` in the crate `store`.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StateSummary {
+    #[prost(int64, tag = "1")]
+    pub revision: i64,
+    #[prost(int64, tag = "2")]
+    pub compact_revision: i64,
+    #[prost(uint64, tag = "3")]
+    pub keys: u64,
+    #[prost(uint64, tag = "4")]
+    pub auth_revision: u64,
+    #[prost(fixed32, tag = "5")]
+    pub users: u32,
+    #[prost(fixed32, tag = "6")]
+    pub leases: u32,
+    #[prost(fixed32, tag = "7")]
+    pub members: u32,
 }
 /// Asks the leader to compare all members now, because the caller has just started.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -7,12 +7,7 @@ use ferrod_config::CorruptionCheckConfig;
 use ferrod_node::{MemberId, Role};
 use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
-use ferrod_proto::etcdserverpb::internal_raft_request::Request;
-use ferrod_proto::etcdserverpb::{
-    AlarmMember, AlarmRequest, AlarmType, alarm_request::AlarmAction,
-};
 use ferrod_proto::peer::{CompareRequest, peer_request};
-use ferrod_replica::CompletionQueue;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use super::hashes::HashKind;
@@ -39,7 +34,6 @@ pub(crate) async fn compare(checker: Arc<CorruptionChecker>, checks: CorruptionC
     let mut newest = every(checks.newest).await;
     let mut comparison = Comparison {
         checker: checker.clone(),
-        completions: Arc::default(),
         checked: -1,
         matched_at: checker.engine.clock.now(),
     };
@@ -73,6 +67,10 @@ async fn tick(ticks: &mut Option<Interval>) {
 ///
 /// If the leader cannot be reached in time, this member is compared after the next compaction.
 pub(crate) async fn request_comparison(checker: Arc<CorruptionChecker>) {
+    // Otherwise the alarm might name the only member that is right.
+    while checker.may_know_better() {
+        tokio::time::sleep(REQUEST_PAUSE).await;
+    }
     for _ in 0..REQUESTS_MAX {
         match try_request(&checker).await {
             Ok(()) => return,
@@ -89,6 +87,17 @@ async fn try_request(checker: &CorruptionChecker) -> Result<(), RequestError> {
     let leader = leader.ok_or(ApiError::NoLeader)?;
     if leader == engine.member {
         return checker.answer_compare_request().map(drop);
+    }
+    let cluster = engine.cluster.load();
+    let known = cluster
+        .members
+        .present
+        .get(&leader.0)
+        .ok_or(ApiError::NoLeader)?;
+    // An older leader might make the only member with restored data give them up. The start that
+    // upgrades it brings a comparison.
+    if !checker.makes_summaries(known).await? {
+        return Ok(());
     }
     let request = peer_request::Content::Compare(CompareRequest {});
     engine.leader_client.call(leader, request).await.map(drop)
@@ -120,6 +129,37 @@ pub(crate) async fn check_before_serving(checker: &CorruptionChecker) -> Result<
     Ok(())
 }
 
+/// Compares the keys of a member that has joined with those of its leader.
+///
+/// # Errors
+/// The message with which the start fails.
+pub(crate) async fn check_against_leader(checker: &CorruptionChecker) -> Result<(), String> {
+    let engine = &checker.engine;
+    let (point, cluster) = (newest(engine), engine.cluster.load());
+    let leader = engine.node.status().soft.leader;
+    let Some(leader) = cluster
+        .members
+        .present
+        .get(&leader.0)
+        .filter(|_| leader != engine.member)
+    else {
+        return Ok(());
+    };
+    let hashes = (
+        checker.hash_of(point, HashKind::Now),
+        checker.request_hash(leader, point, HashKind::Now),
+    );
+    match futures_util::future::join(hashes.0, hashes.1).await {
+        (Ok(Some(own)), Ok(Some(theirs))) if own != theirs => Err(format!(
+            "{} found data inconsistency with peers: at revision {} its hash is {own}, and that of its leader {theirs}; upgrade all \
+             members, and then start this one again",
+            engine.member, point.revision
+        )),
+        // Without a hash, a compaction came in between. Its own hashes will be compared.
+        _ => Ok(()),
+    }
+}
+
 fn newest(engine: &Engine) -> HashPoint {
     let view = engine.views.load();
     HashPoint {
@@ -131,8 +171,6 @@ fn newest(engine: &Engine) -> HashPoint {
 /// The task that compares the members.
 struct Comparison {
     checker: Arc<CorruptionChecker>,
-    /// Receives the results of proposals; no runtime waits for them.
-    completions: Arc<CompletionQueue>,
     /// The latest compaction for which all members have the same hash.
     checked: i64,
     /// The last time when this was no reason for doubt: a compaction could be compared, there was no
@@ -262,41 +300,13 @@ impl Comparison {
         log_diverged(point, hashes, &verdict);
         match verdict {
             HashVerdict::Minority { hash, diverged } => {
-                self.raise_alarms(&diverged).await;
+                self.checker.raise_alarms(&diverged).await;
                 self.checker
                     .report_diverged(&diverged, point, kind, hash)
                     .await;
             }
             // The alarm concerns the whole cluster.
-            _ => self.raise_alarms(&[MemberId::NONE]).await,
-        }
-    }
-
-    /// Raises an alarm for each of these members. Alarms are replicated, and stop all writes.
-    async fn raise_alarms(&self, members: &[MemberId]) {
-        for member in members {
-            let alarm = AlarmMember {
-                member_id: member.0,
-                alarm: AlarmType::Corrupt as i32,
-            };
-            if self.checker.engine.cluster.load().alarms.contains(&alarm) {
-                continue;
-            }
-            let request = Request::Alarm(AlarmRequest {
-                action: AlarmAction::Activate as i32,
-                member_id: alarm.member_id,
-                alarm: alarm.alarm,
-            });
-            match self
-                .checker
-                .engine
-                .propose_as_member(request, &self.completions, None)
-                .await
-            {
-                Ok(_) => tracing::warn!(alarm = "CORRUPT", "member-id" = %member, "alarm raised"),
-                // The next comparison tries again.
-                Err(error) => tracing::warn!(%error, "failed to raise alarm"),
-            }
+            _ => self.checker.raise_alarms(&[MemberId::NONE]).await,
         }
     }
 }

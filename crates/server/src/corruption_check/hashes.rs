@@ -138,7 +138,7 @@ impl CorruptionChecker {
         futures_util::future::join_all(requests).await
     }
 
-    async fn request_hash(
+    pub(super) async fn request_hash(
         &self,
         member: &Member,
         point: HashPoint,

@@ -1,9 +1,13 @@
-//! Tells members that their state differs from that of the majority. Such a member recovers from
+//! Raises alarms, and tells members that their state differs from that of the majority. Such a member recovers from
 //! the others.
 
 use ferrod_node::MemberId;
 use ferrod_peer::RequestError;
 use ferrod_proto::Code;
+use ferrod_proto::etcdserverpb::internal_raft_request::Request;
+use ferrod_proto::etcdserverpb::{
+    AlarmMember, AlarmRequest, AlarmType, alarm_request::AlarmAction,
+};
 use ferrod_proto::peer::{
     DivergedRequest, DivergedResponse, PeerResponse, peer_request, peer_response,
 };
@@ -12,6 +16,33 @@ use super::hashes::HashKind;
 use super::{CorruptionChecker, HashPoint};
 
 impl CorruptionChecker {
+    /// Raises an alarm for each of these members. Alarms are replicated, and stop all writes.
+    pub(super) async fn raise_alarms(&self, members: &[MemberId]) {
+        for member in members {
+            let alarm = AlarmMember {
+                member_id: member.0,
+                alarm: AlarmType::Corrupt as i32,
+            };
+            if self.engine.cluster.load().alarms.contains(&alarm) {
+                continue;
+            }
+            let request = Request::Alarm(AlarmRequest {
+                action: AlarmAction::Activate as i32,
+                member_id: alarm.member_id,
+                alarm: alarm.alarm,
+            });
+            match self
+                .engine
+                .propose_as_member(request, &self.completions, None)
+                .await
+            {
+                Ok(_) => tracing::warn!(alarm = "CORRUPT", "member-id" = %member, "alarm raised"),
+                // The next comparison tries again.
+                Err(error) => tracing::warn!(%error, "failed to raise alarm"),
+            }
+        }
+    }
+
     /// Tells members that a majority has another hash of a state. This member comes last, because
     /// it stops then.
     ///
@@ -37,6 +68,10 @@ impl CorruptionChecker {
             let Some(to) = cluster.members.present.get(&member.0) else {
                 continue;
             };
+            if matches!(self.makes_summaries(to).await, Ok(false)) {
+                tracing::warn!("remote-peer-id" = %member, "a member differs, and must be upgraded before it can tell whether it is wrong");
+                continue;
+            }
             let content = peer_request::Content::Diverged(request);
             if let Err(error) = self.call_member(to, content, kind).await {
                 tracing::warn!("remote-peer-id" = %member, %error, "failed to tell a member that it has diverged");
@@ -53,11 +88,16 @@ impl CorruptionChecker {
     /// recovery.
     ///
     /// # Errors
-    /// If the hash does not differ, or cannot be computed.
+    /// If the hash does not differ or cannot be computed, or the majority may be wrong.
     pub(crate) async fn answer_diverged_request(
         &self,
         request: DivergedRequest,
     ) -> Result<PeerResponse, RequestError> {
+        if self.may_know_better() {
+            let text = "this member keeps its data: it may have a restored backup that the majority lacks; upgrade all members";
+            tracing::error!("{text}");
+            return Err(RequestError::peer(Code::FailedPrecondition, text));
+        }
         let point = HashPoint {
             revision: request.revision,
             compacted: request.compact_revision,

@@ -86,6 +86,14 @@ impl DataDir {
         })
     }
 
+    /// Whether there is a database.
+    ///
+    /// # Errors
+    /// If the system reports an error.
+    pub(super) fn has_backend(&self) -> Result<bool, Error> {
+        has_backend(&self.backend)
+    }
+
     /// Unlocks the log directory, so that it can be renamed: Windows does not rename a directory
     /// with an open file.
     pub(super) fn release_wal(&self) {

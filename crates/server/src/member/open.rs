@@ -4,6 +4,7 @@ mod assembly;
 mod backend;
 mod log;
 mod opened;
+pub(super) mod origin;
 mod settings;
 mod users;
 
@@ -15,7 +16,7 @@ use ferrod_env::{Clock, RealClock};
 use ferrod_mvcc::Flusher;
 use ferrod_mvcc::backend::Backend;
 use ferrod_node::{ConfState, DurableLog, LogIndex, MemberId, OpenedLog, StartingPoint, Term};
-use ferrod_peer::{LocalIncarnation, PeerDialer, PeerIncarnations};
+use ferrod_peer::{LocalIncarnation, Origin, PeerDialer, PeerIncarnations};
 use ferrod_store::{MinorVersion, Store};
 
 use super::data_dir::DataDir;
@@ -23,6 +24,7 @@ use super::join::NewMember;
 use super::recovery::force_new_cluster::force_new_cluster;
 use super::recovery::{OpenError, RecoveringStart, of_store};
 use crate::error::Error;
+pub(super) use backend::backend_options;
 pub(super) use log::log_options;
 pub(super) use opened::Opened;
 pub(super) use settings::texts;
@@ -55,6 +57,8 @@ struct Stored {
     flusher: Flusher,
     /// The index up to which the store has applied the log.
     from: StartingPoint,
+    /// What the log began with.
+    origin: Origin,
     /// The current start of this member.
     incarnation: Arc<LocalIncarnation>,
     /// The latest starts of the other members that this one has seen.
@@ -70,6 +74,9 @@ impl Stored {
     ) -> Result<Stored, OpenError> {
         let (mut log, mut opened) = log::open_log(config, dir, new)?;
         fail::fail_point!("openAfterLog");
+        if !dir.has_backend()? {
+            origin::check_without_backend(&config.member_dir(), &opened.recovered)?;
+        }
         let depth = backend::backend_check_depth(config, now)?;
         let backend = backend::open_backend(config, dir, depth)?;
         backend::finish_install(&*backend, opened.recovered.snapshot())?;
@@ -77,6 +84,7 @@ impl Stored {
         let (mut store, flusher) =
             opened_store.map_err(|source| of_store("read the backend", source))?;
         refuse_newer_cluster(&store)?;
+        let origin = origin::settle(&config.member_dir(), &opened.recovered, &mut store)?;
         let from = starting_point(&mut store)?;
         if config.cluster.force_new && dir.initialized {
             force_new_cluster(config, &mut log, &mut opened, &from)?;
@@ -94,6 +102,7 @@ impl Stored {
             store,
             flusher,
             from,
+            origin,
             incarnation: dir.incarnation.clone(),
             peer_incarnations,
         })

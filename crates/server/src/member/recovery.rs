@@ -10,6 +10,8 @@
 //!
 //! With fewer than three voters, the others could not tell what was lost. Such a member refuses to
 //! start, and changes nothing.
+//!
+//! A member whose log is right and whose state is wrong needs none of this (`replace_state.rs`).
 
 mod ask_peers;
 mod damage;
@@ -17,6 +19,7 @@ pub(super) mod first_start;
 pub(super) mod force_new_cluster;
 mod local_evidence;
 mod quarantine;
+mod replace_state;
 pub(super) mod unavailable;
 pub(super) mod unclean_shutdowns;
 
@@ -38,7 +41,7 @@ use super::listeners::Listeners;
 use super::open::{self, Opened, log_options};
 use crate::engine::Engine;
 use crate::error::Error;
-pub(super) use damage::{OpenError, of_backend, of_node, of_store};
+pub(super) use damage::{OpenError, of_backend, of_lost_backend, of_node, of_store};
 use local_evidence::has_peers;
 use quarantine::quarantine;
 
@@ -95,14 +98,10 @@ impl MemberOpener<'_> {
         };
         let mut attempts = 0;
         loop {
-            let opened = open::open(
-                config,
-                self.runtimes,
-                self.new.as_ref(),
-                dir,
-                recovering.as_ref(),
-                self.listeners.dialer(),
-            );
+            let opened = self.replace_state().await.and_then(|()| {
+                let (new, dialer) = (self.new.as_ref(), self.listeners.dialer());
+                open::open(config, self.runtimes, new, dir, recovering.as_ref(), dialer)
+            });
             let damage = match opened {
                 Ok(opened) => return Ok(opened),
                 Err(OpenError::Other(error)) => return Err(error),
@@ -132,6 +131,8 @@ impl MemberOpener<'_> {
             reason = marker.reason,
             "this member is recovering: its data are damaged, so it gets them from its peers"
         );
+        // The recovery replaces the database, too.
+        replace_state::remove_marker(config)?;
         let mut plan = match marker.plan {
             Some(plan) => plan,
             None => {
@@ -186,7 +187,7 @@ fn begin_log(config: &Config, dir: &DataDir, plan: &ReplacementPlan) -> Result<(
 ///
 /// # Errors
 /// If the marker cannot be removed.
-pub(super) async fn wait_until_recovered(engine: &Engine, config: &Config) -> Result<(), Error> {
+pub(super) async fn wait_until_caught_up(engine: &Engine, config: &Config) -> Result<(), Error> {
     let mut polls = 0_u32;
     while engine.node.status().recovering {
         if polls.is_multiple_of(POLLS_PER_REPORT) {
@@ -197,14 +198,17 @@ pub(super) async fn wait_until_recovered(engine: &Engine, config: &Config) -> Re
     }
     let dir = config.member_dir();
     RecoveryMarker::remove(&dir)
-        .map_err(|source| system("remove", &RecoveryMarker::path(&dir), source))?;
+        .map_err(|source| system("remove", &RecoveryMarker::path(&dir), source))
+}
+
+/// Lets a member that has caught up, and whose state was compared, answer clients.
+pub(super) fn finish(engine: &Engine) {
     engine.recovery.finish();
     engine.metrics.server.recovering.set(0);
     tracing::info!(
         "applied-index" = engine.node.status().applied.0,
         "this member has recovered from its peers"
     );
-    Ok(())
 }
 
 /// Tells all other members how far the log of this member goes, because the leader may assume that

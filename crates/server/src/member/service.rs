@@ -17,7 +17,7 @@ use super::signals::Signals;
 use super::upkeep;
 use super::versions::VersionMonitor;
 use super::{Ended, announce, election, supervisor};
-use crate::corruption_check::{self, CorruptionChecker};
+use crate::corruption_check::{self, CorruptionChecker, SummaryComparison};
 use crate::dashboard;
 use crate::engine::Engine;
 use crate::error::Error;
@@ -58,8 +58,12 @@ impl<'m> RunningMember<'m> {
         let inboxes = opened.take_inboxes();
         let (stop, stopping) = watch::channel(false);
         let runtimes = start_runtimes(&opened, &stopping)?;
-        let checker = Arc::new(CorruptionChecker::new(opened.engine.clone()));
-        let mut upkeep = upkeep::start(&opened.engine, &checker, config, inboxes, had_data);
+        let checker = Arc::new(CorruptionChecker::new(
+            opened.engine.clone(),
+            opened.summaries.clone(),
+            opened.newcomer().origin(),
+        ));
+        let mut upkeep = upkeep::start(&opened.engine, &checker, config, inboxes);
         let handshakes = listeners.peer_handshakes();
         let peers = opened.talk(listeners.take_peer(), handshakes)?;
         let hasten =
@@ -101,9 +105,14 @@ impl<'m> RunningMember<'m> {
         if engine.recovery.is_recovering() {
             self.client_listeners.open_for_clients();
         }
-        tokio::select! {
+        let summaries = tokio::select! {
             up = come_up(&self.opened, &self.checker, self.config, self.had_data) => up?,
             ended = self.ends.first(&mut self.client_listeners) => return ended,
+        };
+        self.upkeep.spawn(summaries.run().boxed());
+        if self.had_data {
+            self.upkeep
+                .spawn(corruption_check::request_comparison(self.checker.clone()).boxed());
         }
         let dialer = self.opened.dialer().clone();
         let versions = VersionMonitor::new(self.opened.engine.clone(), dialer);
@@ -143,24 +152,35 @@ impl<'m> RunningMember<'m> {
 }
 
 /// Waits until the member can serve clients: it has recovered, has published its name, and its
-/// state was compared if configured.
+/// state was compared. Returns the comparison, which continues while it serves.
 async fn come_up(
     opened: &Opened,
-    checker: &CorruptionChecker,
+    checker: &Arc<CorruptionChecker>,
     config: &Config,
     had_data: bool,
-) -> Result<(), Error> {
+) -> Result<SummaryComparison, Error> {
     let engine = &opened.engine;
-    if engine.recovery.is_recovering() {
-        recovery::wait_until_recovered(engine, config).await?;
+    let recovers = engine.recovery.is_recovering();
+    let joins = !had_data && !opened.newcomer().is_newcomer();
+    if recovers {
+        recovery::wait_until_caught_up(engine, config).await?;
     }
-    first_start::wait_until_accepted(engine, opened.newcomer(), &config.member_dir()).await?;
+    first_start::wait_until_accepted(opened, &config.member_dir()).await?;
     announce::publish(engine, config).await;
+    let mut summaries = SummaryComparison::new(checker.clone());
+    summaries.pass(recovers || !had_data).await;
+    if joins {
+        let check = corruption_check::check_against_leader(checker);
+        check.await.map_err(Error::Start)?;
+    }
     if had_data && config.gates.is_enabled(Gate::InitialCorruptCheck) {
         let check = corruption_check::check_before_serving(checker);
         check.await.map_err(Error::Start)?;
     }
-    Ok(())
+    if recovers {
+        recovery::finish(engine);
+    }
+    Ok(summaries)
 }
 
 /// The events that stop a member.

@@ -39,14 +39,12 @@ pub(super) struct Inboxes {
     pub(super) spans: Option<SpanQueue>,
 }
 
-/// Starts all tasks, which run until the set is dropped. A member that had data before requests a
-/// comparison.
+/// Starts all tasks, which run until the set is dropped.
 pub(super) fn start(
     engine: &Arc<Engine>,
     checker: &Arc<CorruptionChecker>,
     config: &Config,
     inboxes: Inboxes,
-    had_data: bool,
 ) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     tasks.spawn(end_waits(engine.clone()).boxed());
@@ -60,9 +58,6 @@ pub(super) fn start(
     tasks.spawn(corruption_check::compare(checker.clone(), config.checks).boxed());
     if let Some((tracing, spans)) = config.tracing.clone().zip(inboxes.spans) {
         tasks.spawn(spans::export(tracing, spans).boxed());
-    }
-    if had_data {
-        tasks.spawn(corruption_check::request_comparison(checker.clone()).boxed());
     }
     tasks
 }
@@ -127,6 +122,9 @@ async fn answer(engine: Arc<Engine>, checker: Arc<CorruptionChecker>, request: R
                 peer_request::Content::Hash(request) => checker.answer_hash_request(request).await,
                 peer_request::Content::Diverged(request) => {
                     checker.answer_diverged_request(request).await
+                }
+                peer_request::Content::Summary(request) => {
+                    checker.answer_summary_request(request).await
                 }
                 peer_request::Content::Compare(_) => checker.answer_compare_request(),
                 peer_request::Content::Report(request) => {

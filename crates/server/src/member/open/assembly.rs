@@ -60,6 +60,7 @@ pub(super) fn start(
         mut store,
         flusher,
         from,
+        origin,
         incarnation,
         peer_incarnations,
     } = stored;
@@ -75,7 +76,8 @@ pub(super) fn start(
     let audit_log = shared.audit_log(config)?;
     let completion_queues: Vec<Arc<CompletionQueue>> =
         (0..runtimes).map(|_| Arc::default()).collect();
-    let newcomer = is_newcomer(&config.member_dir()).map(Newcomer::new);
+    let newcomer =
+        is_newcomer(&config.member_dir()).map(|is_new| Newcomer::new(is_new).with_origin(origin));
     let newcomer = newcomer.map_err(|source| Error::system("see if the log is new", source))?;
     let (snapshots, snapshot_commands) = mpsc::unbounded_channel();
     let random = RealRandom::new();
@@ -83,6 +85,8 @@ pub(super) fn start(
     let since_epoch = shared.clock.wall().duration_since(UNIX_EPOCH);
     let millis = since_epoch.unwrap_or_default().as_millis() as u64;
     let committed_at_start = opened.recovered.hard_state().commit;
+    let machine = shared.replica(config, store, completion_queues.clone());
+    let summaries = machine.summaries();
     let node = Node::start(NodeParts {
         config: ferrod_node::NodeConfig {
             recovery_target: recovering.map(|recovering| recovering.until),
@@ -96,7 +100,7 @@ pub(super) fn start(
         log,
         recovered: opened.recovered,
         from,
-        machine: shared.replica(config, store, completion_queues.clone()),
+        machine,
         transport: PeerTransport {
             directory: shared.directory.clone(),
             snapshots,
@@ -138,6 +142,7 @@ pub(super) fn start(
     Ok(Opened {
         engine,
         completion_queues,
+        summaries,
         node,
         flush,
         hashing,

@@ -36,13 +36,16 @@ pub(super) fn backend_check_depth(
     Ok(CheckDepth::Everything)
 }
 
+pub(in super::super) fn backend_options(config: &Config) -> LmdbOptions {
+    LmdbOptions::for_quota(config.storage.quota.bytes().unwrap_or(1 << 40))
+}
+
 pub(super) fn open_backend(
     config: &Config,
     dir: &DataDir,
     depth: CheckDepth,
 ) -> Result<Arc<dyn Backend>, OpenError> {
-    let quota = config.storage.quota.bytes().unwrap_or(1 << 40);
-    let (lmdb, recovered) = Lmdb::recover(&dir.backend, LmdbOptions::for_quota(quota), depth)
+    let (lmdb, recovered) = Lmdb::recover(&dir.backend, backend_options(config), depth)
         .map_err(|source| of_backend("open the backend", source))?;
     if let RecoveredState::Previous { damage } = recovered {
         tracing::warn!(

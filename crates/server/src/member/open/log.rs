@@ -7,6 +7,7 @@ use ferrod_env::{Disk, RealDisk};
 use ferrod_node::{DurableLog, OpenedLog, mark_newcomer};
 use ferrod_wal::Identity;
 
+use super::origin;
 use crate::error::Error;
 use crate::member::data_dir::DataDir;
 use crate::member::join::NewMember;
@@ -32,6 +33,9 @@ pub(super) fn open_log(
             member: new.local.0,
         };
         dir.give_to(config, identity)?;
+        if !new.first.is_empty() {
+            origin::record_empty(&config.member_dir())?;
+        }
         // A member that joins has no first entries: its log comes from the leader.
         let first: Vec<_> = new.first.iter().map(InitialMember::conf_change).collect();
         let created = DurableLog::create(disk.clone(), &dir.wal, options, identity, &first);

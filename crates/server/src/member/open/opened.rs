@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use ferrod_http::listener::BoundListener;
-use ferrod_node::Node;
+use ferrod_node::{LogIndex, Node};
 use ferrod_peer::{
     Newcomer, PeerContext, PeerDialer, PeerHandshakes, PeerThread, SchedulerCommand,
 };
-use ferrod_replica::{CompletionQueue, Replica};
+use ferrod_replica::{CompletionQueue, Replica, StartSummaries};
 use tokio::sync::{mpsc, watch};
 
 use crate::engine::Engine;
@@ -20,6 +20,7 @@ pub(in super::super) struct Opened {
     pub(in super::super) engine: Arc<Engine>,
     /// One for each runtime.
     pub(in super::super) completion_queues: Vec<Arc<CompletionQueue>>,
+    pub(in super::super) summaries: Arc<StartSummaries>,
     pub(super) node: Node<Replica>,
     pub(super) flush: JoinHandle<()>,
     pub(super) hashing: JoinHandle<()>,
@@ -54,6 +55,11 @@ impl Opened {
     /// Whether this member announces itself as new.
     pub(in super::super) fn newcomer(&self) -> &Newcomer {
         &self.peers.newcomer
+    }
+
+    /// The commit index when the member started.
+    pub(in super::super) fn committed_at_start(&self) -> LogIndex {
+        self.peers.committed_at_start
     }
 
     /// Opens connections to the other members.

@@ -49,6 +49,8 @@ pub(super) fn node_config(
         election_ticks: config.raft.election_ticks,
         pre_vote: config.raft.pre_vote,
         proposal_wait_ticks: proposal_wait_ticks(config),
+        // Also in a cluster that began empty: older directories do not record how they began.
+        snapshot_for_empty_log: true,
         limits: node_limits(config),
         log: Some(Arc::new(|severity, line| match severity {
             Severity::Info => tracing::info!(target: "raft", "{line}"),

@@ -61,6 +61,15 @@ pub(in super::super) fn of_backend(doing: &'static str, error: ferrod_mvcc::Erro
     open_error(doing, Lmdb::is_damage(&error), false, error)
 }
 
+/// The damage if the database is missing or empty, and the log alone may not bring all of it back.
+pub(in super::super) fn of_lost_backend() -> OpenError {
+    OpenError::Damage(Damage {
+        doing: "open the backend",
+        source: "it is missing or empty, and the log cannot rebuild it, because it may have begun with a restored backup".into(),
+        backend_is_readable: false,
+    })
+}
+
 fn open_error(
     doing: &'static str,
     is_damaged: bool,

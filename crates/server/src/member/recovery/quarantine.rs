@@ -33,28 +33,34 @@ fn kept_at(path: &Path, number: u32) -> [PathBuf; 2] {
 /// If a directory cannot be renamed or synced.
 pub(super) fn quarantine(dir: &DataDir, number: u32) -> Result<(), Error> {
     dir.release_wal();
-    for path in [&dir.wal, &dir.backend] {
-        let [beside, inside] = kept_at(path, number);
-        if !path.exists() {
-            continue;
-        }
-        let kept = match fs::rename(path, &beside) {
-            Ok(()) => beside,
-            Err(error) if is_mount_point(&error) => {
-                move_inside(path, &inside).map_err(|source| system("empty", path, source))?;
-                inside
-            }
-            Err(source) => return Err(system("rename", path, source)),
-        };
-        tracing::warn!(
-            path = %path.display(),
-            kept = %kept.display(),
-            "put damaged data aside; remove them when the damage needs no investigation"
-        );
-        let parent = path.parent().unwrap_or(Path::new("/"));
-        sync_dir(parent).map_err(|source| system("sync", parent, source))?;
+    put_aside(&dir.wal, number)?;
+    put_aside(&dir.backend, number)
+}
+
+/// Renames one directory, if it exists.
+///
+/// # Errors
+/// As [`quarantine`].
+pub(super) fn put_aside(path: &Path, number: u32) -> Result<(), Error> {
+    let [beside, inside] = kept_at(path, number);
+    if !path.exists() {
+        return Ok(());
     }
-    Ok(())
+    let kept = match fs::rename(path, &beside) {
+        Ok(()) => beside,
+        Err(error) if is_mount_point(&error) => {
+            move_inside(path, &inside).map_err(|source| system("empty", path, source))?;
+            inside
+        }
+        Err(source) => return Err(system("rename", path, source)),
+    };
+    tracing::warn!(
+        path = %path.display(),
+        kept = %kept.display(),
+        "put damaged data aside; remove them when the damage needs no investigation"
+    );
+    let parent = path.parent().unwrap_or(Path::new("/"));
+    sync_dir(parent).map_err(|source| system("sync", parent, source))
 }
 
 fn is_mount_point(error: &std::io::Error) -> bool {

@@ -1,0 +1,43 @@
+//! The summaries of the state at the starts of members.
+//!
+//! Users, leases and members have no history, so two members can compare them only if both have
+//! summarised them at the same entry. Each start publishes the member's name through the log, and
+//! all members make a summary when they apply that entry.
+
+use std::collections::VecDeque;
+
+use ferrod_node::LogIndex;
+use ferrod_store::Summary;
+use parking_lot::Mutex;
+
+/// Number of summaries that are kept. Members ask for one soon after its entry.
+const KEPT_MAX: usize = 64;
+
+/// The summaries that this member has made since it started.
+#[derive(Debug, Default)]
+pub struct StartSummaries {
+    /// The latest comes last.
+    kept: Mutex<VecDeque<(LogIndex, Summary)>>,
+}
+
+impl StartSummaries {
+    /// The latest summary, with the index of its entry.
+    pub fn latest(&self) -> Option<(LogIndex, Summary)> {
+        self.kept.lock().back().copied()
+    }
+
+    /// The summary after this entry, if there is one.
+    pub fn at(&self, index: LogIndex) -> Option<Summary> {
+        let kept = self.kept.lock();
+        let found = kept.iter().find(|(at, _)| *at == index);
+        found.map(|(_, summary)| *summary)
+    }
+
+    pub(crate) fn push(&self, index: LogIndex, summary: Summary) {
+        let mut kept = self.kept.lock();
+        if kept.len() == KEPT_MAX {
+            kept.pop_front();
+        }
+        kept.push_back((index, summary));
+    }
+}
