@@ -30,6 +30,8 @@ pub mod harness;
 pub mod interop;
 pub mod judges;
 pub mod kubernetes;
+pub mod large_responses;
+pub mod life_cycle;
 pub mod limits;
 pub mod locks;
 pub mod members;

@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
-use ferrod_tests::harness::Setup;
+use ferrod_tests::harness::{Program, Setup};
 use ferrod_tests::{
     answers, authorization, backups, bad_input, corruption_check, crash, damage, dashboard,
-    directories, discovery, failover, gateway, limits, locks, metrics, operation, proxies,
-    starting, stopping, three_members, tls, unix_sockets, upkeep,
+    directories, discovery, failover, gateway, large_responses, life_cycle, limits, locks, metrics,
+    operation, proxies, starting, stopping, three_members, tls, unix_sockets, upkeep,
 };
 
 const FERROD: &str = env!("CARGO_BIN_EXE_ferrod-under-test");
@@ -572,4 +572,56 @@ fn keys_are_listed_as_directories() {
 #[test]
 fn members_report_to_the_dashboard() {
     dashboard::members_report(FERROD.as_ref()).unwrap();
+}
+
+/// covers: U-13
+#[test]
+fn a_short_transaction_cannot_exhaust_the_members() {
+    large_responses::are_refused_on_all_members_alike(FERROD.as_ref()).unwrap();
+}
+
+/// covers: U-13
+#[test]
+fn unread_responses_to_writes_are_bounded() {
+    large_responses::that_are_not_read_are_bounded(FERROD.as_ref()).unwrap();
+}
+
+/// covers: M-11
+#[test]
+fn members_that_join_or_recover_after_a_restore_have_the_backup() {
+    let steps = "auth-on:0,backup:0,restore-on-one:0,add-voter:0,add-learner:1,lose-database:0,damage-database:1,restore-on-all:0,damage-database:2";
+    life_cycle::replay(&Program::new(FERROD), steps).unwrap();
+}
+
+/// The odd member has no data, a raised revision, and another backup.
+///
+/// covers: M-12
+#[test]
+fn a_member_that_begins_with_other_data_is_refused() {
+    let steps = "restore-unequally:0,restore-unequally:4,backup:0,restore-unequally:8";
+    life_cycle::replay(&Program::new(FERROD), steps).unwrap();
+}
+
+/// covers: M-11
+#[test]
+fn one_of_two_members_that_lacks_the_backup_recovers() {
+    life_cycle::members_without_the_backup_recover(FERROD.as_ref(), 1).unwrap();
+}
+
+/// covers: M-11
+#[test]
+fn a_majority_that_lacks_the_backup_recovers() {
+    life_cycle::members_without_the_backup_recover(FERROD.as_ref(), 2).unwrap();
+}
+
+/// covers: M-11
+#[test]
+fn a_restored_member_does_not_start_from_its_log_alone() {
+    life_cycle::a_lost_database_is_not_rebuilt_from_the_log(FERROD.as_ref()).unwrap();
+}
+
+/// covers: D-25
+#[test]
+fn members_compare_their_roles_when_one_starts() {
+    life_cycle::differing_roles_are_found(FERROD.as_ref()).unwrap();
 }

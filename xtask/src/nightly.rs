@@ -51,6 +51,7 @@ const SUITES: &[(&str, &[&str])] = &[
     ("silent connections", &["tls", "--silent=50000"]),
     ("dashboard", &["dashboard", "--keys=1000000"]),
     ("members", &["members"]),
+    ("life cycle", &["life-cycle"]),
     ("damage", &["damage"]),
     ("discovery", &["discovery"]),
     ("pods", &["pods"]),

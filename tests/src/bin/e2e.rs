@@ -6,7 +6,7 @@ use clap::{Parser, Subcommand};
 use ferrod_tests::{
     backups, bad_input, beside_etcd, clients, cluster, crash, damage, dashboard, differential,
     directories, discovery, drill, failover, from_etcd, gateway, interop, judges, kubernetes,
-    members, neighbours, operation, pods, proxies, script, tls, upkeep, users,
+    life_cycle, members, neighbours, operation, pods, proxies, script, tls, upkeep, users,
 };
 
 /// Whole processes against real etcd and real clients.
@@ -47,6 +47,8 @@ enum Suite {
     Failover(failover::Options),
     /// Backups and data directories of a real etcd become members of ferrod with the same content
     FromEtcd(from_etcd::Options),
+    /// A random sequence of all that an operator does, with each member compared after each step
+    LifeCycle(life_cycle::Options),
     /// A cluster grows and shrinks under load and loses nothing
     Members(members::Options),
     /// A million leases end at once, and all members compact, defragment and send backups; writers
@@ -118,6 +120,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::FromEtcd(options) => from_etcd::run(&options),
         Suite::Operation => operation::run_on_etcd(),
         Suite::Tls(options) => tls::run(&options),
+        Suite::LifeCycle(options) => life_cycle::run(&options),
         Suite::Members(options) => members::run(&options),
         Suite::Directories(options) => directories::run(&options),
         Suite::Discovery(options) => discovery::run(&options),

@@ -18,12 +18,12 @@ const NUMBER_DIGITS: usize = 4;
 const CHECKSUM_BYTES: usize = 4;
 
 /// The directory in which a member keeps its log and its backend.
-pub(super) fn member_dir(setup: &Setup) -> PathBuf {
+pub(crate) fn member_dir(setup: &Setup) -> PathBuf {
     setup.data_dir().join("member")
 }
 
 /// The first segment of a member's log.
-pub(super) fn first_segment(setup: &Setup) -> Result<PathBuf> {
+pub(crate) fn first_segment(setup: &Setup) -> Result<PathBuf> {
     Ok(files(&member_dir(setup).join("wal"), "")?.swap_remove(0))
 }
 
@@ -102,7 +102,7 @@ pub(super) fn flip_in_place(path: &Path) -> Result<()> {
 }
 
 /// Flips a bit in the middle of the written part of a file.
-pub(super) fn flip_in_the_middle(path: &Path) -> Result<()> {
+pub(crate) fn flip_in_the_middle(path: &Path) -> Result<()> {
     let mut bytes = std::fs::read(path)?;
     let used = bytes.iter().rposition(|byte| *byte != 0);
     bytes[used.context("the file is not empty")? / 2] ^= 0x10;

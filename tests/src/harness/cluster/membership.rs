@@ -21,18 +21,33 @@ impl Cluster {
     /// # Errors
     /// When the cluster refuses it.
     pub async fn add(&mut self, through: usize, is_learner: bool) -> Result<u64> {
-        let setup = self.next_setup()?.flag("--initial-cluster-state=existing");
-        let others = self.members.iter().map(|slot| slot.setup.name_and_url());
-        let setup = setup.others(others.collect());
+        let joining = self.prepare_joining()?;
         let request = MemberAddRequest {
-            peer_urls: vec![setup.peer_url()],
+            peer_urls: vec![self.setup(joining).peer_url()],
             is_learner,
         };
         let client = self.client(through).await?;
         let added = until_healthy(async || client.cluster().member_add(request.clone()).await);
-        let added = added.await.context("add a member")?.into_inner();
-        self.members.push(Slot::new(setup));
+        let added = added.await.inspect_err(|_| self.forget(joining));
+        let added = added.context("add a member")?.into_inner();
         Ok(added.member.context("the new member")?.id)
+    }
+
+    /// Prepares a member that joins, and returns its number. The caller tells the cluster about it.
+    ///
+    /// # Errors
+    /// When no port is free or a folder cannot be made.
+    pub fn prepare_joining(&mut self) -> Result<usize> {
+        let setup = self.next_setup()?.flag("--initial-cluster-state=existing");
+        let others = self.members.iter().map(|slot| slot.setup.name_and_url());
+        self.members.push(Slot::new(setup.others(others.collect())));
+        Ok(self.members.len() - 1)
+    }
+
+    /// Kills a member for good, without telling the cluster. Higher numbers fall by one.
+    pub fn forget(&mut self, member: usize) {
+        self.members.remove(member);
+        self.update_endpoints();
     }
 
     /// Removes a member through another one, or itself, and returns its process. Higher numbers

@@ -1,0 +1,203 @@
+//! The operations of an operator, and which sequences of them are possible.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::str::FromStr;
+
+use clap::ValueEnum;
+
+/// The largest cluster.
+const MEMBERS_MAX: usize = 4;
+
+/// Something that an operator does, or that happens to one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub(super) enum Operation {
+    /// Saves a backup, which later restores use.
+    Backup,
+    /// Gives up the cluster, and restores the backup on a single member.
+    RestoreOnOne,
+    /// Gives up the cluster, and restores the backup on three members.
+    RestoreOnAll,
+    /// The same, but one of them first starts with other data, and must be refused.
+    RestoreUnequally,
+    /// Adds a voter.
+    AddVoter,
+    /// Adds a learner, and promotes it.
+    AddLearner,
+    /// Removes a member that runs.
+    Remove,
+    /// A member loses its directory, and is replaced.
+    Replace,
+    /// All members but one are lost.
+    ForceNewCluster,
+    /// A bit flips in the log of a member.
+    DamageLog,
+    /// The database of a member is overwritten.
+    DamageDatabase,
+    /// The database of a member disappears, and its log stays.
+    LoseDatabase,
+    /// A member is killed, and started again.
+    Kill,
+    /// All members are killed, and started again.
+    KillAll,
+    /// A member shuts down, and is started again.
+    Restart,
+    /// Compacts the history.
+    Compact,
+    /// Defragments a member.
+    Defragment,
+    /// Enables authentication.
+    AuthOn,
+    /// Disables authentication.
+    AuthOff,
+}
+
+/// An operation, with a number that chooses its member and the writes after it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Step {
+    pub(super) operation: Operation,
+    pub(super) choice: u8,
+}
+
+/// What decides which operations are possible.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Shape {
+    pub(super) members: usize,
+    has_auth: bool,
+    backup_has_auth: bool,
+}
+
+/// Two operations, of which the second has followed the first at once.
+pub(super) type Pair = (Operation, Operation);
+
+impl Operation {
+    pub(super) fn all() -> impl Iterator<Item = Operation> {
+        Operation::value_variants().iter().copied()
+    }
+}
+
+impl Shape {
+    pub(super) const FIRST: Shape = Shape {
+        members: 3,
+        has_auth: false,
+        backup_has_auth: false,
+    };
+
+    /// The shape after an operation; `None` if that is not possible.
+    fn after(self, operation: Operation) -> Option<Shape> {
+        use Operation as O;
+        let with = |members| Shape { members, ..self };
+        let restored = |members| Shape {
+            has_auth: self.backup_has_auth,
+            ..with(members)
+        };
+        match operation {
+            O::Backup => Some(Shape {
+                backup_has_auth: self.has_auth,
+                ..self
+            }),
+            O::RestoreOnOne => Some(restored(1)),
+            O::RestoreOnAll | O::RestoreUnequally => Some(restored(3)),
+            O::AddVoter | O::AddLearner => {
+                (self.members < MEMBERS_MAX).then(|| with(self.members + 1))
+            }
+            O::Remove => (self.members > 1).then(|| with(self.members - 1)),
+            O::ForceNewCluster => Some(with(1)),
+            // The others must be a majority.
+            O::Replace | O::DamageLog | O::DamageDatabase | O::LoseDatabase => {
+                (self.members >= 3).then_some(self)
+            }
+            O::Kill | O::KillAll | O::Restart | O::Compact | O::Defragment => Some(self),
+            O::AuthOn => (!self.has_auth).then_some(Shape {
+                has_auth: true,
+                ..self
+            }),
+            O::AuthOff => self.has_auth.then_some(Shape {
+                has_auth: false,
+                ..self
+            }),
+        }
+    }
+
+    fn successors(self) -> impl Iterator<Item = (Operation, Shape)> {
+        Operation::all().filter_map(move |operation| Some((operation, self.after(operation)?)))
+    }
+}
+
+/// Whether a new cluster can go through these steps.
+pub(super) fn is_possible(steps: &[Step]) -> bool {
+    let mut operations = steps.iter().map(|step| step.operation);
+    operations.try_fold(Shape::FIRST, Shape::after).is_some()
+}
+
+/// All pairs that some sequence contains.
+pub(super) fn possible_pairs() -> BTreeSet<Pair> {
+    let (mut seen, mut unseen, mut pairs) = (BTreeSet::new(), vec![Shape::FIRST], BTreeSet::new());
+    while let Some(shape) = unseen.pop() {
+        if !seen.insert(shape) {
+            continue;
+        }
+        for (first, next) in shape.successors() {
+            pairs.extend(next.successors().map(|(second, _)| (first, second)));
+            unseen.push(next);
+        }
+    }
+    pairs
+}
+
+/// Draws a sequence that prefers pairs which are not covered, and adds its pairs to them.
+pub(super) fn plan(seed: u64, count: usize, covered: &mut BTreeSet<Pair>) -> Vec<Step> {
+    let mut rng = fastrand::Rng::with_seed(seed);
+    let (mut shape, mut steps) = (Shape::FIRST, Vec::<Step>::new());
+    for _ in 0..count {
+        let last = steps.last().map(|step| step.operation);
+        let is_new = |first, second| !covered.contains(&(first, second));
+        // A new pair now is better than one with the next step.
+        let gain = |(operation, after): &(Operation, Shape)| {
+            let now = last.is_some_and(|last| is_new(last, *operation));
+            (
+                now,
+                after.successors().any(|(next, _)| is_new(*operation, next)),
+            )
+        };
+        let mut candidates: Vec<_> = shape.successors().collect();
+        rng.shuffle(&mut candidates);
+        let (operation, after) = candidates
+            .into_iter()
+            .max_by_key(gain)
+            .expect("a backup is always possible");
+        covered.extend(last.map(|last| (last, operation)));
+        steps.push(Step {
+            operation,
+            choice: rng.u8(..),
+        });
+        shape = after;
+    }
+    steps
+}
+
+impl fmt::Display for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name())
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.operation, self.choice)
+    }
+}
+
+impl FromStr for Step {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Step, String> {
+        let (operation, choice) = text.split_once(':').ok_or("a step is OPERATION:NUMBER")?;
+        Ok(Step {
+            operation: <Operation as ValueEnum>::from_str(operation, false)?,
+            choice: choice
+                .parse()
+                .map_err(|error| format!("{choice}: {error}"))?,
+        })
+    }
+}
