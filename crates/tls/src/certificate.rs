@@ -6,6 +6,8 @@ use crate::der::{
     BIT_STRING, BOOLEAN, DerReader, INTEGER, OCTET_STRING, OID, SEQUENCE, SET, Value, constructed,
     primitive,
 };
+use crate::host::is_domain;
+use crate::policy::Policies;
 
 /// Object identifiers, without tag and length.
 mod oid {
@@ -15,6 +17,9 @@ mod oid {
     pub(super) const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 19];
     pub(super) const NAME_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 30];
     pub(super) const POLICIES: &[u8] = &[0x55, 0x1d, 32];
+    pub(super) const POLICY_MAPPINGS: &[u8] = &[0x55, 0x1d, 33];
+    pub(super) const POLICY_CONSTRAINTS: &[u8] = &[0x55, 0x1d, 36];
+    pub(super) const INHIBIT_ANY_POLICY: &[u8] = &[0x55, 0x1d, 54];
     pub(super) const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 0x1d, 37];
     pub(super) const ANY_EXTENDED_KEY_USAGE: &[u8] = &[0x55, 0x1d, 37, 0];
     pub(super) const SERVER_AUTHENTICATION: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 1];
@@ -54,6 +59,7 @@ pub(crate) struct Certificate<'a> {
     extended_key_usage: Option<&'a [u8]>,
     names: Option<&'a [u8]>,
     name_constraints: Option<&'a [u8]>,
+    pub(crate) policies: Policies,
     /// Whether there is a critical extension that is not listed here.
     pub(crate) has_unknown_demands: bool,
 }
@@ -110,12 +116,15 @@ impl<'a> Certificate<'a> {
             extended_key_usage: None,
             names: None,
             name_constraints: None,
+            policies: Policies::default(),
             has_unknown_demands: false,
         };
         // Two identifiers that are not needed here.
         fields.optional(primitive(1));
         fields.optional(primitive(2));
         if let Some(extensions) = fields.optional(constructed(3)) {
+            // Go does not read the extensions of older versions, so they could be read in two ways.
+            certificate.is_version_3.then_some(())?;
             certificate.read_extensions(extensions)?;
         }
         let is_whole = outer.is_empty() && parts.is_empty() && fields.is_empty();
@@ -124,9 +133,11 @@ impl<'a> Certificate<'a> {
 
     fn read_extensions(&mut self, extensions: &'a [u8]) -> Option<()> {
         let mut extensions = DerReader::new(extensions).inside(SEQUENCE)?;
+        let mut seen = std::collections::BTreeSet::new();
         while !extensions.is_empty() {
             let mut extension = extensions.inside(SEQUENCE)?;
             let id = extension.content(OID)?;
+            seen.insert(id).then_some(())?;
             let is_critical = extension
                 .optional(BOOLEAN)
                 .is_some_and(|value| value != [0]);
@@ -150,7 +161,13 @@ impl<'a> Certificate<'a> {
                 oid::EXTENDED_KEY_USAGE => &mut self.extended_key_usage,
                 oid::ALTERNATIVE_NAMES => &mut self.names,
                 oid::NAME_CONSTRAINTS => &mut self.name_constraints,
-                oid::POLICIES => continue,
+                oid::POLICIES
+                | oid::POLICY_MAPPINGS
+                | oid::POLICY_CONSTRAINTS
+                | oid::INHIBIT_ANY_POLICY => {
+                    read_policies(id, value, &mut self.policies)?;
+                    continue;
+                }
                 _ => {
                     self.has_unknown_demands |= is_critical;
                     continue;
@@ -164,19 +181,21 @@ impl<'a> Certificate<'a> {
         Some(())
     }
 
-    /// Whether the certificate may issue others, as Go's library decides it: one of an old version
-    /// does not need to say so.
+    /// Whether the certificate says that it may issue others.
     pub(crate) fn is_ca(&self) -> bool {
-        let is_ca = match self.basic_constraints {
-            Some((is_ca, _)) => is_ca,
-            None => !self.is_version_3,
-        };
+        let is_ca = self.basic_constraints.is_some_and(|(is_ca, _)| is_ca);
         let signs = |usage: &[u8]| {
             usage
                 .first()
                 .is_some_and(|bits| bits & SIGNS_CERTIFICATES != 0)
         };
         is_ca && self.key_usage.is_none_or(signs)
+    }
+
+    /// Whether the certificate may issue others if it is in the CA file. One of an old version
+    /// cannot say so, and the operator's choice stands for it.
+    pub(crate) fn is_ca_if_trusted(&self) -> bool {
+        self.is_ca() || !self.is_version_3
     }
 
     /// How many CAs may stand between this one and the certificate of a server or client.
@@ -246,6 +265,9 @@ impl<'a> Certificate<'a> {
             return false;
         }
         below.names().all(|name| {
+            if name.kind == DNS_NAME && !std::str::from_utf8(name.content).is_ok_and(is_domain) {
+                return false;
+            }
             let same_kind = |limit: &&Name<'_>| limit.kind == name.kind;
             let mut allowed = permitted.iter().filter(same_kind).peekable();
             let mut denied = excluded.iter().filter(same_kind);
@@ -268,6 +290,40 @@ pub(crate) fn serial(reader: &mut DerReader<'_>) -> Option<Vec<u8>> {
     reader
         .content(INTEGER)
         .map(|serial| without_zeros(serial).to_vec())
+}
+
+fn read_policies(id: &[u8], mut value: DerReader<'_>, policies: &mut Policies) -> Option<()> {
+    let count = |number: &[u8]| match number {
+        [count @ 0..0x80] => Some(u32::from(*count)),
+        [0..0x80, ..] => Some(u32::MAX),
+        _ => None,
+    };
+    if id == oid::INHIBIT_ANY_POLICY {
+        policies.no_any_after = Some(count(value.content(INTEGER)?)?);
+        return Some(());
+    }
+    let mut list = value.inside(SEQUENCE)?;
+    if id == oid::POLICY_CONSTRAINTS {
+        if let Some(number) = list.optional(primitive(0)) {
+            policies.require_after = Some(count(number)?);
+        }
+        if let Some(number) = list.optional(primitive(1)) {
+            policies.no_mapping_after = Some(count(number)?);
+        }
+        return list.is_empty().then_some(());
+    }
+    while !list.is_empty() {
+        let mut item = list.inside(SEQUENCE)?;
+        let policy = item.content(OID)?.to_vec();
+        if id == oid::POLICIES {
+            policies.asserted.insert(policy).then_some(())?;
+        } else {
+            policies
+                .mappings
+                .push((policy, item.content(OID)?.to_vec()));
+        }
+    }
+    Some(())
 }
 
 fn basic_constraints(mut fields: DerReader<'_>) -> Option<(bool, Option<usize>)> {

@@ -10,6 +10,7 @@
 use rustls::pki_types::{CertificateDer, SignatureVerificationAlgorithm};
 
 use crate::certificate::{Certificate, Usage, common_name};
+use crate::policy::PolicyPath;
 
 /// Limit of signatures that are verified for one certificate. A chain needs two or three; without a
 /// limit, a hostile client could send CAs that issue each other.
@@ -91,6 +92,12 @@ pub enum Distrust {
     Constraint {
         /// The common name of the issuer.
         issuer: String,
+    },
+    /// A CA requires a certificate policy, and none leads through the whole chain.
+    #[error("the chain of the certificate {subject:?} lacks a certificate policy that it requires")]
+    Policy {
+        /// The common name.
+        subject: String,
     },
     /// It contains a critical extension that is not supported.
     #[error("the certificate {subject:?} has a critical extension that is not supported")]
@@ -209,7 +216,8 @@ impl Search<'_> {
         let (subject, issuer) = (name_of(child.subject), name_of(child.issuer));
         let mut reason = Distrust::UnknownAuthority { subject, issuer };
         for root in self.roots.named(child.issuer) {
-            match self.check_issuer(&root, chain, signatures) {
+            let checked = self.check_issuer(&root, root.is_ca_if_trusted(), chain, signatures);
+            match checked.and_then(|()| check_policies(chain)) {
                 Ok(()) => return Ok(()),
                 Err(distrust) => reason = distrust,
             }
@@ -222,7 +230,8 @@ impl Search<'_> {
             if issuer.subject != child.issuer || !is_new {
                 continue;
             }
-            let checked = self.check_issuer(issuer, chain, signatures).and_then(|()| {
+            let checked = self.check_issuer(issuer, issuer.is_ca(), chain, signatures);
+            let checked = checked.and_then(|()| {
                 let longer = [chain, &[issuer]].concat();
                 self.climb(&longer, signatures)
             });
@@ -237,12 +246,13 @@ impl Search<'_> {
     fn check_issuer(
         &self,
         issuer: &Certificate<'_>,
+        is_ca: bool,
         chain: &[&Certificate<'_>],
         signatures: &mut usize,
     ) -> Result<(), Distrust> {
         let name = || name_of(issuer.subject);
         self.check_one(issuer)?;
-        if !issuer.is_ca() {
+        if !is_ca {
             return Err(Distrust::NotCa { issuer: name() });
         }
         let between = chain.len() - 1;
@@ -270,6 +280,19 @@ impl Search<'_> {
             .map(|algorithm| algorithm.verify_signature(issuer.key, child.signed, child.signature));
         verified.any(|verified| verified.is_ok())
     }
+}
+
+/// Checks the policies of a chain that begins at the leaf and ends below a trusted CA.
+fn check_policies(chain: &[&Certificate<'_>]) -> Result<(), Distrust> {
+    let leaf = chain[0];
+    let path = chain[1..].iter().try_rfold(PolicyPath::new(), |path, ca| {
+        path.through(&ca.policies, ca.subject == ca.issuer)
+    });
+    if path.is_some_and(|path| path.admits(&leaf.policies)) {
+        return Ok(());
+    }
+    let subject = name_of(leaf.subject);
+    Err(Distrust::Policy { subject })
 }
 
 /// The common name, or a placeholder for messages.

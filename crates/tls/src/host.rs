@@ -28,7 +28,9 @@ impl<'a> Host<'a> {
     /// An address is compared only with addresses, and not with DNS names that look like one.
     pub(crate) fn is_named_by(&self, certificate: &Certificate<'_>) -> bool {
         match self {
-            Host::Ip(wanted) => certificate.ip_addresses().any(|ip| ip == *wanted),
+            Host::Ip(wanted) => certificate
+                .ip_addresses()
+                .any(|ip| ip.to_canonical() == wanted.to_canonical()),
             Host::Dns(wanted) => certificate
                 .dns_names()
                 .any(|pattern| matches(pattern, wanted)),
@@ -36,19 +38,36 @@ impl<'a> Host<'a> {
     }
 }
 
-/// Whether a DNS name fits the pattern. A wildcard stands for exactly the first label.
+/// Whether a DNS name fits the pattern in a certificate. A wildcard stands for exactly the first
+/// label.
+///
+/// The wanted name may end with a dot. If either is no proper host name, as a pattern with such a
+/// dot is not, both must be spelled alike.
 fn matches(pattern: &str, name: &str) -> bool {
-    let name = name.strip_suffix('.').unwrap_or(name);
-    let pattern = pattern.strip_suffix('.').unwrap_or(pattern);
-    if name.is_empty() || pattern.is_empty() {
-        return false;
+    let bare = name.strip_suffix('.').unwrap_or(name);
+    let parent = pattern.strip_prefix("*.");
+    if !is_host_name(bare) || !is_host_name(parent.unwrap_or(pattern)) {
+        return !bare.is_empty() && name.eq_ignore_ascii_case(pattern);
     }
-    match pattern.strip_prefix("*.") {
-        Some(parent) => name
+    match parent {
+        Some(parent) => bare
             .split_once('.')
-            .is_some_and(|(label, rest)| !label.is_empty() && rest.eq_ignore_ascii_case(parent)),
-        None => name.eq_ignore_ascii_case(pattern),
+            .is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(parent)),
+        None => bare.eq_ignore_ascii_case(pattern),
     }
+}
+
+fn is_host_name(name: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    name.split('.')
+        .all(|label| !label.is_empty() && !label.starts_with('-') && label.bytes().all(is_allowed))
+}
+
+/// Whether a name can be compared with name constraints: it is empty, or has only labels of visible
+/// characters. A dot at its end would be a second spelling of the same name.
+pub(crate) fn is_domain(name: &str) -> bool {
+    let is_label = |label: &str| !label.is_empty() && label.bytes().all(|b| b.is_ascii_graphic());
+    name.is_empty() || name.split('.').all(is_label)
 }
 
 #[cfg(test)]
@@ -59,7 +78,10 @@ mod tests {
     fn wildcards_stand_for_one_label() {
         for (pattern, name, expected) in [
             ("etcd-0.etcd", "ETCD-0.etcd", true),
-            ("etcd-0.etcd.", "etcd-0.etcd", true),
+            ("etcd-0.etcd.", "etcd-0.etcd", false),
+            ("etcd-0.etcd.", "etcd-0.etcd.", true),
+            ("*.etcd.", "etcd-0.etcd.", false),
+            ("*.etcd", "a b.etcd", false),
             ("*.etcd", "etcd-0.etcd.", true),
             ("*.etcd", "a.b.etcd", false),
             ("*.etcd", "etcd", false),

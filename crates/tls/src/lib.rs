@@ -35,6 +35,7 @@ mod chain;
 mod der;
 mod files;
 mod host;
+mod policy;
 mod reload;
 mod verify;
 

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use p521::elliptic_curve::pkcs8::EncodePrivateKey;
 use rcgen::{
-    BasicConstraints, Certificate, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair as Key, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384,
-    PKCS_ED25519, SigningKey as _, date_time_ymd,
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
+    KeyPair as Key, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ED25519,
+    SigningKey as _, date_time_ymd,
 };
 use rustls::SignatureScheme;
 use rustls::pki_types::pem::PemObject;
@@ -106,7 +106,9 @@ enum Format {
 pub struct Ca {
     params: CertificateParams,
     key: Key,
-    certificate: Certificate,
+    certificate: String,
+    /// The certificates that the owners of issued ones must show with them.
+    chain: String,
 }
 
 /// What a certificate is issued for.
@@ -139,18 +141,57 @@ impl Ca {
         let mut params = params(name, &[])?;
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let certificate = params.self_signed(&key)?;
+        let certificate = params.self_signed(&key)?.pem();
         Ok(Ca {
             params,
             key,
             certificate,
+            chain: String::new(),
         })
+    }
+
+    /// Issues the certificate of another CA. `change` may alter what it contains.
+    ///
+    /// # Errors
+    /// If the cryptography fails.
+    pub fn intermediate(
+        &self,
+        name: &str,
+        change: impl FnOnce(&mut CertificateParams),
+    ) -> Result<Ca> {
+        let mut below = Ca::new(name)?;
+        change(&mut below.params);
+        below.certificate = below.params.signed_by(&below.key, &self.issuer())?.pem();
+        below.chain = below.pem() + &self.chain;
+        Ok(below)
+    }
+
+    /// Issues a certificate of X.509 version 1, which cannot say whether it is a CA. Its owner signs
+    /// others with it nevertheless.
+    ///
+    /// # Errors
+    /// If the cryptography fails.
+    pub fn version_1(&self, name: &str) -> Result<Ca> {
+        let mut owner = Ca::new(name)?;
+        let issued = owner.params.signed_by(&owner.key, &self.issuer())?;
+        owner.certificate = pem("CERTIFICATE", &without_version(issued.der(), &self.key)?);
+        owner.chain = owner.pem() + &self.chain;
+        Ok(owner)
+    }
+
+    /// The certificate and the key of this CA, to show them as a server or client.
+    #[must_use]
+    pub fn into_issued(self) -> Issued {
+        Issued {
+            certificate: self.certificate,
+            key: self.key,
+        }
     }
 
     /// The certificate as PEM.
     #[must_use]
     pub fn pem(&self) -> String {
-        self.certificate.pem()
+        self.certificate.clone()
     }
 
     /// Issues a certificate with ECDSA. `change` may alter what it contains.
@@ -202,7 +243,7 @@ impl Ca {
             usages.push(ExtendedKeyUsagePurpose::ClientAuth);
         }
         change(&mut params);
-        let certificate = params.signed_by(&key, &self.issuer())?.pem();
+        let certificate = params.signed_by(&key, &self.issuer())?.pem() + &self.chain;
         Ok(Issued { certificate, key })
     }
 
@@ -338,32 +379,27 @@ pub fn make(set: Set, folder: &Path) -> Result<Files> {
         Set::Version1 => {
             let ca = Ca::new("etcd-ca")?;
             std::fs::write(&ca_file, ca.pem())?;
-            let key = new_key()?;
-            let issued = params("root", &[])?.signed_by(&key, &ca.issuer())?;
-            let old = without_version(issued.der(), &ca.key)?;
-            let certificate = pem("CERTIFICATE", &old);
             Ok(Files {
                 ca: ca_file,
                 server: ca
                     .issue("server", Purpose::Server, |_| {})?
                     .write(folder, "server")?,
-                client: Issued { certificate, key }.write(folder, "client")?,
+                client: ca
+                    .version_1("root")?
+                    .into_issued()
+                    .write(folder, "client")?,
             })
         }
         Set::CertManager => {
             let root = Ca::new("selfsigned-ca")?;
             std::fs::write(&ca_file, root.pem())?;
-            let mut between = Ca::new("etcd-issuer")?;
-            let certificate = between.params.signed_by(&between.key, &root.issuer())?;
-            between.certificate = certificate;
-            let mut server = between.issue("", Purpose::Both, |_| {})?;
-            server.certificate += &between.pem();
-            let mut client = between.issue("", Purpose::Client, |params| {
+            let between = root.intermediate("etcd-issuer", |_| {})?;
+            let server = between.issue("", Purpose::Both, |_| {})?;
+            let client = between.issue("", Purpose::Client, |params| {
                 let name = "client.etcd.svc".try_into();
                 let name = name.map(rcgen::SanType::DnsName);
                 params.subject_alt_names.extend(name);
             })?;
-            client.certificate += &between.pem();
             Ok(Files {
                 ca: ca_file,
                 server: server.write(folder, "server")?,
@@ -403,7 +439,10 @@ fn p521(folder: &Path, ca_file: &Path) -> Result<Files> {
     let both = CertificateDer::from_pem_slice(both.certificate.as_bytes())?;
     let certificate =
         |der: &[u8], subject| Ok(pem("CERTIFICATE", &with_p521(der, subject, &*ca_key)?));
-    let ca: Result<String> = certificate(ca.certificate.der(), &*ca_key);
+    let ca: Result<String> = certificate(
+        &CertificateDer::from_pem_slice(ca.pem().as_bytes())?,
+        &*ca_key,
+    );
     let leaf: Result<String> = certificate(&both, &*leaf_key);
     std::fs::write(ca_file, ca?)?;
     let pair = KeyPair {

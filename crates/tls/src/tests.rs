@@ -1,5 +1,7 @@
 //! Whole handshakes between [`ClientTls`] and [`ServerTls`], in memory.
 
+mod chains;
+
 use std::path::Path;
 use std::sync::Arc;
 

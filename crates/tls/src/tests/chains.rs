@@ -1,0 +1,155 @@
+//! Chains that the owner of a valid certificate can make, shown to a server and to a client.
+
+use rcgen::{CertificateParams, CustomExtension, GeneralSubtree, NameConstraints, SanType};
+
+use super::*;
+use crate::sets::Issued;
+
+const POLICIES: &[u64] = &[2, 5, 29, 32];
+const POLICY_MAPPINGS: &[u64] = &[2, 5, 29, 33];
+const POLICY_CONSTRAINTS: &[u64] = &[2, 5, 29, 36];
+const INHIBIT_ANY_POLICY: &[u64] = &[2, 5, 29, 54];
+
+/// `requireExplicitPolicy` from the next certificate on.
+const EXPLICIT: &[u8] = &[0x30, 3, 0x80, 1, 0];
+/// The policies 1.2.1 and 1.2.2, and `anyPolicy`.
+const FIRST: &[u8] = &[0x30, 6, 0x30, 4, 6, 2, 0x2a, 1];
+const SECOND: &[u8] = &[0x30, 6, 0x30, 4, 6, 2, 0x2a, 2];
+const ANY: &[u8] = &[0x30, 8, 0x30, 6, 6, 4, 0x55, 0x1d, 32, 0];
+const FIRST_TO_SECOND: &[u8] = &[0x30, 10, 0x30, 8, 6, 2, 0x2a, 1, 6, 2, 0x2a, 2];
+
+/// What a server and a client that trust `ca` say to a certificate, which must be the same.
+fn verdict(ca: &Ca, shown: &Issued, allowed: &Allowed) -> Result<(), String> {
+    let folder = folder();
+    let (_, files) = ordinary(folder.path());
+    let trusted = folder.path().join("trusted.pem");
+    std::fs::write(&trusted, ca.pem()).unwrap();
+    let pair = shown.write(folder.path(), "shown").unwrap();
+    let mut conditions = trusting(&trusted);
+    conditions.allowed = allowed.clone();
+    let caller = client(&files.ca, Some(pair.clone()));
+    let at_server = connect(&caller, &server(&files, conditions), "localhost");
+    let callee = ServerTls::new(ServerOptions {
+        certificate: pair,
+        client_certificates: None,
+        protocol: Protocol::default(),
+    });
+    let caller = ClientTls::new(ClientOptions {
+        trusted_ca_file: Some(trusted),
+        allowed: allowed.clone(),
+        ..ClientOptions::default()
+    });
+    let at_client = connect(&caller.unwrap(), &callee.unwrap(), "localhost");
+    let [at_server, at_client] = [(at_server, "server: "), (at_client, "client: ")]
+        .map(|(result, side)| result.map(drop).map_err(|error| error.replace(side, "")));
+    assert_eq!(at_server, at_client);
+    at_server
+}
+
+#[track_caller]
+fn assert_admitted(ca: &Ca, shown: &Issued) {
+    assert_eq!(verdict(ca, shown, &Allowed::default()), Ok(()));
+}
+
+#[track_caller]
+fn assert_refused(ca: &Ca, shown: &Issued, reason: &str) {
+    let error = verdict(ca, shown, &Allowed::default()).unwrap_err();
+    assert!(error.contains(reason), "{error}");
+}
+
+fn add(params: &mut CertificateParams, extensions: &[(&[u64], &[u8])]) {
+    for (id, content) in extensions {
+        let extension = CustomExtension::from_oid_content(id, content.to_vec());
+        params.custom_extensions.push(extension);
+    }
+}
+
+/// A certificate for this machine and for one more DNS name.
+fn named(ca: &Ca, name: &str) -> Issued {
+    let name = SanType::DnsName(name.try_into().unwrap());
+    let add = |params: &mut CertificateParams| params.subject_alt_names.push(name);
+    ca.issue("m1", Purpose::Both, add).unwrap()
+}
+
+/// covers: P-A-08, S-01
+#[test]
+fn a_certificate_of_version_1_is_a_ca_only_in_the_ca_file() {
+    let ca = Ca::new("etcd-ca").unwrap();
+    let user = ca.version_1("user").unwrap();
+    let forged = user.issue("root", Purpose::Both, |_| {}).unwrap();
+    assert_refused(&ca, &forged, "it is not a CA");
+    let below = user.intermediate("below", |_| {}).unwrap();
+    let deeper = below.issue("root", Purpose::Both, |_| {}).unwrap();
+    assert_refused(&ca, &deeper, "it is not a CA");
+    assert_admitted(&user, &forged);
+}
+
+/// covers: P-A-08
+#[test]
+fn no_spelling_of_a_name_escapes_its_exclusion() {
+    let ca = Ca::new("etcd-ca").unwrap();
+    let limited = ca.intermediate("limited", |params| {
+        params.name_constraints = Some(NameConstraints {
+            permitted_subtrees: Vec::new(),
+            excluded_subtrees: vec![GeneralSubtree::DnsName("etcd.example".to_owned())],
+        });
+    });
+    let limited = limited.unwrap();
+    assert_admitted(&ca, &named(&limited, "other.example"));
+    for name in [
+        "etcd.example",
+        "m1.ETCD.example",
+        "*.example",
+        "etcd.example.",
+        "m1.etcd.example.",
+        "etcd..example",
+        "etcd.example ",
+    ] {
+        assert_refused(&ca, &named(&limited, name), "must not issue");
+    }
+}
+
+#[test]
+fn a_name_with_a_dot_at_its_end_is_not_the_allowed_host() {
+    let ca = Ca::new("etcd-ca").unwrap();
+    let allowed = Allowed {
+        common_names: Vec::new(),
+        hosts: vec!["m1.example".to_owned()],
+    };
+    assert_eq!(verdict(&ca, &named(&ca, "m1.example"), &allowed), Ok(()));
+    for name in ["m1.example.", "*.example."] {
+        let error = verdict(&ca, &named(&ca, name), &allowed).unwrap_err();
+        assert!(error.contains("is not allowed"), "{error}");
+    }
+}
+
+/// covers: P-A-08
+#[test]
+fn a_required_policy_must_lead_through_the_whole_chain() {
+    let ca = Ca::new("etcd-ca").unwrap();
+    let mapped = (POLICY_MAPPINGS, FIRST_TO_SECOND);
+    let no_any = (INHIBIT_ANY_POLICY, &[2, 1, 0][..]);
+    for (of_ca, of_leaf, is_met) in [
+        (&[(POLICIES, FIRST)][..], Some(FIRST), true),
+        (&[(POLICIES, FIRST)], Some(ANY), true),
+        (&[(POLICIES, ANY)], Some(SECOND), true),
+        (&[(POLICIES, FIRST), mapped], Some(SECOND), true),
+        (&[(POLICIES, FIRST), mapped], Some(FIRST), false),
+        (&[(POLICIES, FIRST), no_any], Some(ANY), false),
+        (&[(POLICIES, FIRST)], Some(SECOND), false),
+        (&[(POLICIES, FIRST)], None, false),
+        (&[], Some(FIRST), false),
+    ] {
+        let strict = ca.intermediate("strict", |params| {
+            add(params, of_ca);
+            add(params, &[(POLICY_CONSTRAINTS, EXPLICIT)]);
+        });
+        let leaf = strict.unwrap().issue("m1", Purpose::Both, |params| {
+            add(params, of_leaf.map(|policy| (POLICIES, policy)).as_slice());
+        });
+        match is_met {
+            true => assert_admitted(&ca, &leaf.unwrap()),
+            false => assert_refused(&ca, &leaf.unwrap(), "policy"),
+        }
+    }
+}
