@@ -1,6 +1,7 @@
 //! Members that speak TLS with clients and with each other: certificates of all origins, their
 //! renewal under load, and strangers.
 
+mod forged;
 mod members;
 mod sets;
 mod silent;
@@ -20,6 +21,7 @@ use tokio::task::JoinSet;
 
 use crate::harness::{Program, Setup, block_on};
 
+pub use forged::forged_certificates;
 pub use members::{between_members, made_by_members};
 pub use sets::{Options, run};
 pub use silent::silent_clients;

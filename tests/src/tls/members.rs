@@ -67,7 +67,7 @@ pub fn between_members(ferrod: &Path) -> Result<()> {
     })
 }
 
-fn certificate_flags(ca: &Path, KeyPair { cert, key }: &KeyPair) -> [String; 3] {
+pub(super) fn certificate_flags(ca: &Path, KeyPair { cert, key }: &KeyPair) -> [String; 3] {
     [
         format!("--peer-trusted-ca-file={}", ca.display()),
         format!("--peer-cert-file={}", cert.display()),
@@ -118,7 +118,11 @@ async fn strangers(
 }
 
 /// Asks until the log has the reason of the refusal, because only one refusal per second is logged.
-async fn refused(setup: &Setup, reason: &str, ask: impl AsyncFn() -> bool) -> Result<()> {
+pub(super) async fn refused(
+    setup: &Setup,
+    reason: &str,
+    ask: impl AsyncFn() -> bool,
+) -> Result<()> {
     let logged = poll(PATIENCE, async || match ask().await {
         true => Some(false),
         false => setup.log().contains(reason).then_some(true),
