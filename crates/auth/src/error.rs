@@ -67,8 +67,8 @@ pub enum Error {
 #[error("the system has no random numbers")]
 pub struct NoRandomNumbers;
 
-impl From<ring::error::Unspecified> for NoRandomNumbers {
-    fn from(_: ring::error::Unspecified) -> NoRandomNumbers {
+impl From<aws_lc_rs::error::Unspecified> for NoRandomNumbers {
+    fn from(_: aws_lc_rs::error::Unspecified) -> NoRandomNumbers {
         NoRandomNumbers
     }
 }

@@ -5,9 +5,9 @@ mod verified;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
+use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use ring::rand::{SecureRandom, SystemRandom};
 
 use crate::{Error, NoRandomNumbers};
 use verified::VerifiedPasswords;

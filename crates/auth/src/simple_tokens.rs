@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use aws_lc_rs::digest;
+use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use parking_lot::RwLock;
-use ring::digest;
-use ring::rand::{SecureRandom, SystemRandom};
 
 use crate::recent::Digest;
 use crate::{FoundToken, NoRandomNumbers};

@@ -25,6 +25,16 @@ pub enum Error {
         /// Its position in the file, beginning with 1.
         number: usize,
     },
+    /// A certificate in a file breaks a rule of X.509.
+    #[error("certificate {number} in {} cannot be read: {reason}", .path.display())]
+    InvalidCertificate {
+        /// The file.
+        path: PathBuf,
+        /// Its position in the file, beginning with 1.
+        number: usize,
+        /// The rule that it breaks.
+        reason: &'static str,
+    },
     /// A file has no private key in it.
     #[error("{} has no private key; it needs a PEM block \"BEGIN PRIVATE KEY\"", .0.display())]
     NoKey(PathBuf),
@@ -36,7 +46,7 @@ pub enum Error {
     EncryptedKey(PathBuf),
     /// The private key is of an unknown type or size.
     #[error(
-        "the private key in {} is damaged or not supported; use RSA with 2048 to 4096 bits, ECDSA with P-256, P-384 or P-521, \
+        "the private key in {} is damaged or not supported; use RSA with 2048 to 8192 bits, ECDSA with P-256, P-384 or P-521, \
          or Ed25519",
         .0.display()
     )]

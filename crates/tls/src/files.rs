@@ -10,12 +10,12 @@ use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
+use x509_parser::prelude::{CertificateRevocationList, FromDer, SubjectPublicKeyInfo};
 
-use crate::Error;
-use crate::certificate::{Certificate, serial};
-use crate::chain::Roots;
-use crate::der::{DerReader, SEQUENCE, key_of};
+use crate::certificate::{Certificate, Flaw, MALFORMED, serial};
 use crate::error::read;
+use crate::roots::Roots;
+use crate::{Error, pem};
 
 /// The files of a certificate and its private key, both PEM.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl KeyPair {
     pub fn common_name(&self) -> Result<Option<String>, Error> {
         let certificates = certificates(&self.cert)?;
         let leaf = Certificate::read(&certificates[0]);
-        Ok(leaf.and_then(|leaf| leaf.common_name()))
+        Ok(leaf.ok().and_then(|leaf| leaf.subject.common_name))
     }
 
     /// Reads both files and checks that they belong together.
@@ -45,12 +45,12 @@ impl KeyPair {
         let key = provider.key_provider.load_private_key(key);
         let key = key.map_err(unsupported)?;
         let leaf = Certificate::read(&certificates[0]);
-        let leaf = leaf.ok_or_else(|| Error::BadCertificate {
-            path: self.cert.clone(),
-            number: 1,
-        })?;
-        let public = key.public_key();
-        if public.is_some_and(|public| key_of(&public) != Some(leaf.key)) {
+        let leaf = leaf.map_err(|flaw| unreadable(&self.cert, 1, flaw))?;
+        let fits = |public: &[u8]| {
+            let parsed = SubjectPublicKeyInfo::from_der(public);
+            parsed.is_ok_and(|(_, info)| info.subject_public_key.data == leaf.key.bytes)
+        };
+        if key.public_key().is_some_and(|public| !fits(&public)) {
             let KeyPair { cert, key } = self.clone();
             return Err(Error::KeyMismatch { cert, key });
         }
@@ -58,10 +58,22 @@ impl KeyPair {
     }
 }
 
+fn unreadable(path: &Path, number: usize, flaw: Flaw) -> Error {
+    let path = path.to_owned();
+    match flaw {
+        MALFORMED => Error::BadCertificate { path, number },
+        reason => Error::InvalidCertificate {
+            path,
+            number,
+            reason,
+        },
+    }
+}
+
 /// Reads the certificates of a file. There is at least one. Other text and other PEM blocks are
 /// skipped.
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let text = read(path)?;
+    let text = pem::tidy(&read(path)?);
     let mut certificates = Vec::new();
     for certificate in CertificateDer::pem_slice_iter(&text) {
         let number = certificates.len() + 1;
@@ -76,34 +88,26 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     Ok(certificates)
 }
 
+/// Reads the first private key of a file. Its content tells its format, whatever its label says.
 fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
-    let text = read(path)?;
+    let text = pem::tidy(&read(path)?);
     // Both forms: `BEGIN ENCRYPTED PRIVATE KEY`, and the older `Proc-Type: 4,ENCRYPTED`.
     let is_encrypted = text.windows(9).any(|word| word == b"ENCRYPTED");
-    PrivateKeyDer::from_pem_slice(&text).map_err(|_| match is_encrypted {
+    let labelled = PrivateKeyDer::from_pem_slice(&text).map_err(|_| match is_encrypted {
         true => Error::EncryptedKey(path.to_owned()),
         false => Error::NoKey(path.to_owned()),
-    })
+    })?;
+    let key = PrivateKeyDer::try_from(labelled.secret_der().to_vec());
+    key.map_err(|_| Error::UnsupportedKey(path.to_owned()))
 }
 
 /// Reads the trusted CAs from a file, or those of the system.
 pub(crate) fn roots(path: Option<&Path>) -> Result<Roots, Error> {
     let Some(path) = path else {
         let found = rustls_native_certs::load_native_certs().certs;
-        // A certificate that cannot be read is skipped, because the others are still useful.
-        let readable = found
-            .into_iter()
-            .filter(|der| Certificate::read(der).is_some());
-        let readable: Vec<_> = readable.collect();
-        if readable.is_empty() {
-            return Err(Error::NoSystemCertificates);
-        }
-        return Ok(Roots::new(readable).unwrap_or_default());
+        return Roots::of_system(found).ok_or(Error::NoSystemCertificates);
     };
-    Roots::new(certificates(path)?).map_err(|at| Error::BadCertificate {
-        path: path.to_owned(),
-        number: at + 1,
-    })
+    Roots::new(certificates(path)?).map_err(|(at, flaw)| unreadable(path, at + 1, flaw))
 }
 
 /// Serial numbers of revoked certificates.
@@ -115,7 +119,7 @@ impl RevokedSerials {
     /// update still count, as in etcd.
     pub(crate) fn load(path: &Path) -> Result<RevokedSerials, Error> {
         let bytes = read(path)?;
-        let mut lists: Vec<_> = CertificateRevocationListDer::pem_slice_iter(&bytes)
+        let mut lists: Vec<_> = CertificateRevocationListDer::pem_slice_iter(&pem::tidy(&bytes))
             .collect::<Result<_, _>>()
             .map_err(|_| Error::BadRevocationList(path.to_owned()))?;
         if lists.is_empty() {
@@ -130,26 +134,17 @@ impl RevokedSerials {
     }
 
     fn add(&mut self, list: &[u8]) -> Option<()> {
-        let mut fields = DerReader::new(list).inside(SEQUENCE)?.inside(SEQUENCE)?;
-        fields.optional(crate::der::INTEGER);
-        let (_algorithm, _issuer) = (fields.content(SEQUENCE)?, fields.content(SEQUENCE)?);
-        fields.time()?;
-        // The next update may be missing, and so may the list if it is empty.
-        let mut ahead = fields;
-        if ahead.time().is_some() {
-            fields = ahead;
-        }
-        let mut entries = DerReader::new(fields.optional(SEQUENCE).unwrap_or_default());
-        while !entries.is_empty() {
-            self.0.insert(serial(&mut entries.inside(SEQUENCE)?)?);
-        }
+        let (_, list) = CertificateRevocationList::from_der(list).ok()?;
+        let entries = list.iter_revoked_certificates();
+        self.0
+            .extend(entries.map(|entry| serial(entry.raw_serial())));
         Some(())
     }
 
     /// Whether a certificate with this serial number is revoked. As in etcd, the issuer is not
     /// compared.
-    pub(crate) fn contains(&self, certificate: &Certificate<'_>) -> bool {
-        self.0.contains(certificate.serial)
+    pub(crate) fn contains(&self, certificate: &Certificate) -> bool {
+        self.0.contains(&certificate.serial)
     }
 }
 

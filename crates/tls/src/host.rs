@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use crate::certificate::Certificate;
+use crate::names::Names;
 
 /// The host that a certificate must be valid for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,14 +26,13 @@ impl<'a> Host<'a> {
     /// Whether one of the alternative names is this host. The common name does not count, as in Go.
     ///
     /// An address is compared only with addresses, and not with DNS names that look like one.
-    pub(crate) fn is_named_by(&self, certificate: &Certificate<'_>) -> bool {
+    pub(crate) fn is_named_by(&self, names: &Names) -> bool {
         match self {
-            Host::Ip(wanted) => certificate
-                .ip_addresses()
+            Host::Ip(wanted) => names
+                .addresses
+                .iter()
                 .any(|ip| ip.to_canonical() == wanted.to_canonical()),
-            Host::Dns(wanted) => certificate
-                .dns_names()
-                .any(|pattern| matches(pattern, wanted)),
+            Host::Dns(wanted) => names.dns.iter().any(|pattern| matches(pattern, wanted)),
         }
     }
 }
@@ -61,13 +60,6 @@ fn is_host_name(name: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     name.split('.')
         .all(|label| !label.is_empty() && !label.starts_with('-') && label.bytes().all(is_allowed))
-}
-
-/// Whether a name can be compared with name constraints: it is empty, or has only labels of visible
-/// characters. A dot at its end would be a second spelling of the same name.
-pub(crate) fn is_domain(name: &str) -> bool {
-    let is_label = |label: &str| !label.is_empty() && label.bytes().all(|b| b.is_ascii_graphic());
-    name.is_empty() || name.split('.').all(is_label)
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@
 //!
 //! Certificates are accepted by the rules of Go's `crypto/x509`, not by those of `webpki`, which
 //! refuses some that work with etcd: a self-signed certificate that is its own CA, for example.
-//! `chain.rs` lists the differences.
+//! `chain.rs` is the place to start reading.
 //!
 //! ```
 //! use ferrod_tls::{ClientOptions, ClientTls};
@@ -22,21 +22,26 @@
 //! ```
 
 mod error;
-mod p521;
 mod protocol;
 mod provider;
 
 mod client;
+mod odd_name;
 mod self_signed;
 mod server;
 
 mod certificate;
 mod chain;
-mod der;
+mod constraints;
+mod distrust;
 mod files;
 mod host;
+mod names;
+mod pem;
 mod policy;
 mod reload;
+mod roots;
+mod signature;
 mod verify;
 
 #[cfg(any(test, feature = "sets"))]
@@ -44,10 +49,11 @@ pub mod sets;
 #[cfg(test)]
 mod tests;
 
-pub use chain::Distrust;
 pub use client::{ClientOptions, ClientTls};
+pub use distrust::Distrust;
 pub use error::{Error, describe, explain};
 pub use files::KeyPair;
+pub use odd_name::HelloFilter;
 pub use protocol::{Protocol, Version, is_cipher_suite};
 pub use self_signed::self_signed;
 pub use server::{

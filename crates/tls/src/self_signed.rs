@@ -51,7 +51,7 @@ fn is_valid(cert: &Path, now: u64) -> bool {
         return false;
     };
     let certificate = Certificate::read(&der);
-    certificate.is_some_and(|cert| u64::try_from(cert.not_after).is_ok_and(|end| end > now))
+    certificate.is_ok_and(|cert| u64::try_from(cert.not_after).is_ok_and(|end| end > now))
 }
 
 /// The certificate and its key, as PEM.

@@ -11,12 +11,12 @@ use rustls::sign::SingleCertAndKey;
 use rustls::{HandshakeKind, ServerConfig, ServerConnection};
 
 use crate::certificate::Certificate;
-use crate::chain::{Distrust, name_of};
+use crate::distrust::Distrust;
 use crate::files::{KeyPair, RevokedSerials, roots};
 use crate::protocol::Protocol;
 use crate::reload::Reloaded;
-use crate::verify::{Allowed, Trust};
-use crate::{ALPN_HTTP2, Error, provider};
+use crate::verify::{Allowed, Trust, read};
+use crate::{ALPN_HTTP2, Error, odd_name, provider};
 
 const ALPN_HTTP1: &[u8] = b"http/1.1";
 
@@ -51,12 +51,28 @@ pub struct ServerTls {
 
 /// What the files are made into.
 struct Loaded {
-    /// For clients that support one of the fast key exchanges. rustls would prefer P-384 to them.
-    config: Arc<ServerConfig>,
-    /// For all others.
-    config_for_others: Arc<ServerConfig>,
+    usual: Configs,
+    /// For clients whose server name a [`HelloFilter`](crate::HelloFilter) has hidden.
+    for_odd_names: Configs,
     /// When the certificate of the server expires, in seconds since 1970.
     not_after: i64,
+}
+
+struct Configs {
+    /// For clients that support one of the fast key exchanges. rustls would prefer others to them.
+    fast: Arc<ServerConfig>,
+    for_others: Arc<ServerConfig>,
+}
+
+impl Configs {
+    fn choose(&self, client: &ClientHello<'_>) -> Arc<ServerConfig> {
+        let groups = client.named_groups().unwrap_or_default();
+        let mut fast = provider::FAST_EXCHANGES.iter();
+        match fast.any(|fast| groups.contains(&fast.name())) {
+            true => self.fast.clone(),
+            false => self.for_others.clone(),
+        }
+    }
 }
 
 impl ServerTls {
@@ -81,24 +97,20 @@ impl ServerTls {
     /// no way around the new list.
     #[must_use]
     pub fn config(&self) -> Arc<ServerConfig> {
-        self.loaded.get().config.clone()
+        self.loaded.get().usual.fast.clone()
     }
 
     /// As [`ServerTls::config`], for a client that has said what it supports.
     #[must_use]
     pub fn config_for(&self, client: &ClientHello<'_>) -> Arc<ServerConfig> {
-        let is_fast = |group| {
-            provider::FAST_EXCHANGES
-                .iter()
-                .any(|fast| fast.name() == group)
-        };
-        let mut groups = client.named_groups().unwrap_or_default().iter();
-        let loaded = self.loaded.get();
-        if groups.any(|group| is_fast(*group)) {
-            loaded.config.clone()
-        } else {
-            loaded.config_for_others.clone()
-        }
+        self.loaded.get().usual.choose(client)
+    }
+
+    /// As [`ServerTls::config_for`], for a client whose server name a
+    /// [`HelloFilter`](crate::HelloFilter) has hidden.
+    #[must_use]
+    pub fn config_for_hidden_name(&self, client: &ClientHello<'_>) -> Arc<ServerConfig> {
+        self.loaded.get().for_odd_names.choose(client)
     }
 
     /// When the certificate of the server expires, in seconds since 1970.
@@ -128,7 +140,7 @@ impl ServerOptions {
         let own = certificate
             .cert
             .first()
-            .and_then(|der| Certificate::read(der));
+            .and_then(|der| Certificate::read(der).ok());
         let not_after = own.map_or(0, |own| own.not_after);
         let verifier = match &self.client_certificates {
             Some(clients) => {
@@ -145,9 +157,9 @@ impl ServerOptions {
         let resolver = Arc::new(SingleCertAndKey::from(certificate));
         // Tickets keep the session at the client, so that any number of clients can resume theirs.
         let ticketer = provider::ticketer()?;
-        let make = |provider| -> Result<_, Error> {
-            let builder =
-                ServerConfig::builder_with_provider(provider).with_protocol_versions(&versions)?;
+        let make = |provider: CryptoProvider| -> Result<_, Error> {
+            let builder = ServerConfig::builder_with_provider(provider.into())
+                .with_protocol_versions(&versions)?;
             let builder = match &verifier {
                 Some(verifier) => builder.with_client_cert_verifier(verifier.clone()),
                 None => builder.with_no_client_auth(),
@@ -158,13 +170,21 @@ impl ServerOptions {
             config.send_tls13_tickets = 1;
             Ok(Arc::new(config))
         };
-        let fast = CryptoProvider {
-            kx_groups: provider::FAST_EXCHANGES.to_vec(),
-            ..(*provider).clone()
+        let configs = |provider: CryptoProvider| -> Result<_, Error> {
+            let with = |kx_groups| {
+                make(CryptoProvider {
+                    kx_groups,
+                    ..provider.clone()
+                })
+            };
+            Ok(Configs {
+                fast: with(provider::FAST_EXCHANGES.to_vec())?,
+                for_others: with(provider::SLOW_EXCHANGES.to_vec())?,
+            })
         };
         Ok(Loaded {
-            config: make(Arc::new(fast))?,
-            config_for_others: make(provider)?,
+            usual: configs((*provider).clone())?,
+            for_odd_names: configs(odd_name::provider(&provider))?,
             not_after,
         })
     }
@@ -183,10 +203,10 @@ pub fn check_resumed(connection: &ServerConnection) -> Result<(), Distrust> {
     }
     let now = i64::try_from(UnixTime::now().as_secs()).unwrap_or(i64::MAX);
     for der in connection.peer_certificates().unwrap_or_default() {
-        let certificate = Certificate::read(der).ok_or(Distrust::Malformed)?;
+        let certificate = read(der)?;
         if certificate.not_after < now {
             return Err(Distrust::Expired {
-                subject: name_of(certificate.subject),
+                subject: certificate.subject.label(),
                 not_after: certificate.not_after,
             });
         }
@@ -198,8 +218,8 @@ pub fn check_resumed(connection: &ServerConnection) -> Result<(), Distrust> {
 /// without a certificate.
 #[must_use]
 pub fn client_common_name(connection: &ServerConnection) -> Option<String> {
-    let certificate = Certificate::read(connection.peer_certificates()?.first()?)?;
-    Some(certificate.common_name().unwrap_or_default())
+    let certificate = Certificate::read(connection.peer_certificates()?.first()?).ok()?;
+    Some(certificate.subject.common_name.unwrap_or_default())
 }
 
 /// The hosts that the certificate of a client is valid for.
@@ -217,10 +237,10 @@ impl ClientHosts {
     #[must_use]
     pub fn of(connection: &ServerConnection) -> ClientHosts {
         let shown = connection.peer_certificates().unwrap_or_default();
-        let certificate = shown.first().and_then(|der| Certificate::read(der));
+        let certificate = shown.first().and_then(|der| Certificate::read(der).ok());
         certificate.map_or_else(ClientHosts::default, |certificate| ClientHosts {
-            addresses: certificate.ip_addresses().collect(),
-            names: certificate.dns_names().map(str::to_owned).collect(),
+            addresses: certificate.extensions.names.addresses,
+            names: certificate.extensions.names.dns,
         })
     }
 }

@@ -3,22 +3,23 @@
 //! Each [`Set`] imitates one tool: key type, key format, extensions, and the text around the PEM
 //! blocks.
 
+mod encoding;
+mod verdict;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use p521::elliptic_curve::pkcs8::EncodePrivateKey;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
-    KeyPair as Key, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ED25519,
-    SigningKey as _, date_time_ymd,
+    KeyPair as Key, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384,
+    PKCS_ECDSA_P521_SHA512, PKCS_ED25519, date_time_ymd,
 };
-use rustls::SignatureScheme;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, UnixTime, alg_id};
-use rustls::sign::SigningKey;
+use rustls::pki_types::UnixTime;
 
 use crate::KeyPair;
-use crate::der::{BIT_STRING, DerReader, INTEGER, OCTET_STRING, OID, SEQUENCE, constructed};
+pub use encoding::{pem, value};
+use encoding::{traditional, without_version};
+pub use verdict::Presentation;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
@@ -26,7 +27,7 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>
 const HOSTS: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Keys for tests only, because *ring* cannot make RSA keys.
+/// Keys for tests only, because making RSA keys is slow.
 const RSA_2048: [&str; 3] = [
     include_str!("sets/rsa-2048-1.pem"),
     include_str!("sets/rsa-2048-2.pem"),
@@ -312,7 +313,7 @@ impl Issued {
         std::fs::write(&pair.cert, format!("{above}{}", self.certificate))?;
         let key = match format {
             Format::Pkcs8 => self.key.serialize_pem(),
-            Format::Traditional => traditional(&self.key).ok_or("this key has no other format")?,
+            Format::Traditional => traditional(&self.key)?,
         };
         std::fs::write(&pair.key, key)?;
         Ok(pair)
@@ -339,7 +340,7 @@ pub fn make(set: Set, folder: &Path) -> Result<Files> {
             let mut keys = RSA_4096.iter();
             of_one_type(&mut || Ok(Key::from_pem(keys.next().ok_or("too few keys")?)?))
         }
-        Set::P521 => p521(folder, &ca_file),
+        Set::P521 => of_one_type(&mut || Ok(Key::generate_for(&PKCS_ECDSA_P521_SHA512)?)),
         Set::Cfssl => {
             let ca = Ca::new("etcd CA")?;
             let both = ca.issue("etcd", Purpose::Both, |_| {})?;
@@ -419,71 +420,6 @@ pub fn make(set: Set, folder: &Path) -> Result<Files> {
     }
 }
 
-/// A CA and a certificate for both sides with P-521. rcgen does not have this curve, so the keys
-/// and signatures are replaced.
-fn p521(folder: &Path, ca_file: &Path) -> Result<Files> {
-    let key = |seed: u8| {
-        // The first byte keeps the number below the order of the curve.
-        let mut number = [seed; 66];
-        number[0] = 0;
-        let secret = p521::SecretKey::from_slice(&number)?;
-        let secret = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(
-            secret.to_pkcs8_der()?.as_bytes().to_vec(),
-        ));
-        let key = crate::p521::private_key(&secret).ok_or("a key that cannot be read")?;
-        Ok::<_, Box<dyn std::error::Error + Send + Sync>>((secret, key))
-    };
-    let ((_, ca_key), (secret, leaf_key)) = (key(1)?, key(2)?);
-    let ca = Ca::new("etcd-ca")?;
-    let both = ca.issue("etcd", Purpose::Both, |_| {})?;
-    let both = CertificateDer::from_pem_slice(both.certificate.as_bytes())?;
-    let certificate =
-        |der: &[u8], subject| Ok(pem("CERTIFICATE", &with_p521(der, subject, &*ca_key)?));
-    let ca: Result<String> = certificate(
-        &CertificateDer::from_pem_slice(ca.pem().as_bytes())?,
-        &*ca_key,
-    );
-    let leaf: Result<String> = certificate(&both, &*leaf_key);
-    std::fs::write(ca_file, ca?)?;
-    let pair = KeyPair {
-        cert: folder.join("server.pem"),
-        key: folder.join("server-key.pem"),
-    };
-    std::fs::write(&pair.cert, leaf?)?;
-    std::fs::write(&pair.key, pem("PRIVATE KEY", secret.secret_der()))?;
-    Ok(Files {
-        ca: ca_file.to_owned(),
-        client: pair.clone(),
-        server: pair,
-    })
-}
-
-/// The certificate with the public key of `subject`, signed by `issuer`, both with P-521.
-fn with_p521(der: &[u8], subject: &dyn SigningKey, issuer: &dyn SigningKey) -> Result<Vec<u8>> {
-    let algorithm = value(SEQUENCE, alg_id::ECDSA_SHA512.as_ref());
-    let public = subject
-        .public_key()
-        .ok_or("a key without its public part")?;
-    let rewrite = || {
-        let mut fields = DerReader::new(der).inside(SEQUENCE)?.inside(SEQUENCE)?;
-        let (version, serial) = (fields.any()?.whole, fields.any()?.whole);
-        fields.any()?;
-        let (issuer, validity) = (fields.any()?.whole, fields.any()?.whole);
-        let subject = fields.any()?.whole;
-        fields.any()?;
-        let extensions = fields.any()?.whole;
-        let fields = [
-            version, serial, &algorithm, issuer, validity, subject, &public, extensions,
-        ];
-        Some(value(SEQUENCE, &fields.concat()))
-    };
-    let signed = rewrite().ok_or("a certificate that cannot be read")?;
-    let signer = issuer.choose_scheme(&[SignatureScheme::ECDSA_NISTP521_SHA512]);
-    let signature = signer.ok_or("a key of another type")?.sign(&signed)?;
-    let signature = value(BIT_STRING, &[&[0_u8][..], &signature].concat());
-    Ok(value(SEQUENCE, &[signed, algorithm, signature].concat()))
-}
-
 fn one_for_both(
     ca: &str,
     both: &Issued,
@@ -498,73 +434,4 @@ fn one_for_both(
         client: server.clone(),
         server,
     })
-}
-
-/// The certificate without the fields that came with versions 2 and 3, signed again.
-fn without_version(der: &[u8], ca: &Key) -> Result<Vec<u8>> {
-    let rewrite = || {
-        let mut parts = DerReader::new(der).inside(SEQUENCE)?;
-        let mut fields = parts.inside(SEQUENCE)?;
-        fields.optional(constructed(0))?;
-        let mut kept = Vec::new();
-        // Serial number, algorithm, issuer, validity, subject and key.
-        for _ in 0..6 {
-            kept.extend_from_slice(fields.any()?.whole);
-        }
-        Some((value(SEQUENCE, &kept), parts.any()?.whole))
-    };
-    let (signed, algorithm) = rewrite().ok_or("a certificate that cannot be read")?;
-    let signature = [&[0_u8][..], &ca.sign(&signed)?].concat();
-    let parts = [&signed[..], algorithm, &value(BIT_STRING, &signature)].concat();
-    Ok(value(SEQUENCE, &parts))
-}
-
-/// The key in the format that its type had before PKCS#8.
-fn traditional(key: &Key) -> Option<String> {
-    /// The identifier of ECDSA keys.
-    const EC: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 2, 1];
-    let der = key.serialize_der();
-    let mut parts = DerReader::new(&der).inside(SEQUENCE)?;
-    parts.content(INTEGER)?;
-    let mut algorithm = parts.inside(SEQUENCE)?;
-    let is_ec = algorithm.content(OID)? == EC;
-    let inner = parts.content(OCTET_STRING)?;
-    if !is_ec {
-        return Some(pem("RSA PRIVATE KEY", inner));
-    }
-    let curve = algorithm.value(OID)?.whole;
-    let mut fields = DerReader::new(inner).inside(SEQUENCE)?;
-    let (version, secret) = (fields.any()?.whole, fields.any()?.whole);
-    fields.optional(constructed(0));
-    let curve = value(constructed(0), curve);
-    let public = fields.any().map_or(&[][..], |value| value.whole);
-    let whole = value(SEQUENCE, &[version, secret, &curve, public].concat());
-    Some(pem("EC PRIVATE KEY", &whole))
-}
-
-/// Encodes a value.
-fn value(tag: u8, content: &[u8]) -> Vec<u8> {
-    let len = content.len();
-    let mut encoded = vec![tag];
-    if len < 0x80 {
-        encoded.push(len as u8);
-    } else {
-        let bytes = len.to_be_bytes();
-        let shortest = &bytes[len.leading_zeros() as usize / 8..];
-        encoded.push(0x80 | shortest.len() as u8);
-        encoded.extend_from_slice(shortest);
-    }
-    encoded.extend_from_slice(content);
-    encoded
-}
-
-fn pem(label: &str, der: &[u8]) -> String {
-    use base64::Engine;
-    let text = base64::engine::general_purpose::STANDARD.encode(der);
-    let lines = text.as_bytes().chunks(64).map(String::from_utf8_lossy);
-    let lines: Vec<_> = lines.collect();
-    format!(
-        "-----BEGIN {label}-----\n{}\n-----END {label}-----\n",
-        lines.join("\n")
-    )
 }

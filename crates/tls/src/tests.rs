@@ -1,18 +1,20 @@
 //! Whole handshakes between [`ClientTls`] and [`ServerTls`], in memory.
 
 mod chains;
+mod formats;
+mod server_names;
 
 use std::path::Path;
 use std::sync::Arc;
 
 use rustls::crypto::CryptoProvider;
-use rustls::crypto::ring::kx_group::{SECP256R1, SECP384R1, X25519};
+use rustls::crypto::aws_lc_rs::kx_group::{SECP256R1, SECP384R1, X25519, X25519MLKEM768};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::server::Acceptor;
 use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConnection};
 
-use crate::certificate::{Certificate, Usage};
+use crate::certificate::Certificate;
 use crate::sets::{Ca, Files, Purpose, Set, make};
 use crate::*;
 
@@ -45,7 +47,13 @@ fn client(ca: &Path, certificate: Option<KeyPair>) -> ClientTls {
 /// error that ended the handshake.
 fn connect(client: &ClientTls, server: &ServerTls, host: &str) -> Result<ServerConnection, String> {
     let name = client.server_name(host).unwrap();
-    let mut near = ClientConnection::new(client.config(), name).unwrap();
+    shake_hands(
+        ClientConnection::new(client.config(), name).unwrap(),
+        server,
+    )
+}
+
+fn shake_hands(mut near: ClientConnection, server: &ServerTls) -> Result<ServerConnection, String> {
     let mut far = ServerConnection::new(server.config()).unwrap();
     while near.wants_write() || far.wants_write() {
         let mut bytes = Vec::new();
@@ -269,7 +277,7 @@ fn sessions_are_resumed() {
     assert_eq!(kinds, [Full, Resumed]);
 }
 
-/// rustls prefers P-384, which is slow.
+/// rustls prefers exchanges that are slow.
 #[test]
 fn only_clients_without_a_fast_key_exchange_get_a_slow_one() {
     let folder = folder();
@@ -278,7 +286,9 @@ fn only_clients_without_a_fast_key_exchange_get_a_slow_one() {
     for (kx_groups, is_fast) in [
         (vec![SECP384R1, SECP256R1], true),
         (vec![SECP384R1, X25519], true),
+        (vec![X25519MLKEM768, X25519], true),
         (vec![SECP384R1], false),
+        (vec![X25519MLKEM768], false),
     ] {
         let provider = CryptoProvider {
             kx_groups,
@@ -398,34 +408,37 @@ fn limited() -> [CertificateDer<'static>; 3] {
 fn a_ca_may_be_limited_to_a_domain() {
     let ders = limited();
     let [ca, inside, outside] = ders.each_ref().map(|der| Certificate::read(der).unwrap());
-    assert!(ca.is_ca() && !inside.is_ca());
-    assert!(ca.permits_names_of(&inside) && !ca.permits_names_of(&outside));
-    assert!(outside.permits_names_of(&inside));
+    assert!(ca.extensions.is_ca && !inside.extensions.is_ca);
+    let constraints = ca.extensions.constraints.unwrap();
+    assert!(
+        constraints.allow(&inside.extensions.names)
+            && !constraints.allow(&outside.extensions.names)
+    );
 }
 
 /// covers: P-A-09
 #[test]
 fn damaged_certificates_cause_no_panic() {
     let ders = limited();
-    let other = Certificate::read(&ders[2]).unwrap();
+    let [ca, _, other] = ders.each_ref().map(|der| Certificate::read(der).unwrap());
     let mut readable = 0;
     for der in &ders {
         for at in 0..der.len() {
-            assert!(Certificate::read(&der[..at]).is_none());
+            assert!(Certificate::read(&der[..at]).is_err());
             for bit in 0..8 {
                 let mut damaged = der.to_vec();
                 damaged[at] ^= 1 << bit;
-                let Some(certificate) = Certificate::read(&damaged) else {
+                let Ok(certificate) = Certificate::read(&damaged) else {
                     continue;
                 };
+                let allows = |ca: &Certificate, below: &Certificate| {
+                    let constraints = ca.extensions.constraints.as_ref();
+                    constraints.is_some_and(|limits| limits.allow(&below.extensions.names))
+                };
                 readable += usize::from(
-                    certificate.is_ca()
-                        | certificate.allows(Usage::Client)
-                        | certificate.permits_names_of(&other)
-                        | other.permits_names_of(&certificate)
-                        | certificate.common_name().is_some()
-                        | certificate.dns_names().any(str::is_empty)
-                        | certificate.ip_addresses().any(|ip| ip.is_loopback()),
+                    allows(&certificate, &other)
+                        | allows(&ca, &certificate)
+                        | certificate.key.is_usable(),
                 );
             }
         }

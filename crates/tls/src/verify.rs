@@ -1,5 +1,6 @@
 //! The decisions about certificates, as rustls asks for them.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -10,10 +11,14 @@ use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, OtherError, SignatureScheme,
 };
 
-use crate::certificate::{Certificate, Usage};
-use crate::chain::{Distrust, Roots, Search, name_of};
+use crate::certificate::{Certificate, MALFORMED, Usage};
+use crate::chain::Search;
+use crate::distrust::Distrust;
 use crate::files::RevokedSerials;
 use crate::host::Host;
+use crate::names::Names;
+use crate::odd_name;
+use crate::roots::Roots;
 
 /// The names that the other side's certificate must have.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -25,16 +30,17 @@ pub struct Allowed {
 }
 
 impl Allowed {
-    fn check(&self, certificate: &Certificate<'_>) -> Result<(), Distrust> {
-        let common_name = certificate.common_name();
+    fn check(&self, certificate: &Certificate) -> Result<(), Distrust> {
+        let common_name = certificate.subject.common_name.as_ref();
         let has_name = self.common_names.is_empty()
-            || common_name.is_some_and(|name| self.common_names.contains(&name));
+            || common_name.is_some_and(|name| self.common_names.contains(name));
+        let names = &certificate.extensions.names;
         let mut hosts = self.hosts.iter().map(|host| Host::parse(host));
-        let has_host = self.hosts.is_empty() || hosts.any(|host| host.is_named_by(certificate));
+        let has_host = self.hosts.is_empty() || hosts.any(|host| host.is_named_by(names));
         if has_name && has_host {
             return Ok(());
         }
-        let subject = name_of(certificate.subject);
+        let subject = certificate.subject.label();
         Err(Distrust::NotAllowed { subject })
     }
 }
@@ -49,46 +55,68 @@ pub(crate) struct Trust {
 }
 
 impl Trust {
-    fn check(
+    /// Checks the certificate of a server or client, and the others that it has shown.
+    pub(crate) fn check(
         &self,
         der: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
         usage: Usage,
         host: Option<&str>,
         now: UnixTime,
-    ) -> Result<(), Distrust> {
-        let leaf = Certificate::read(der).ok_or(Distrust::Malformed)?;
-        // If a certificate cannot be read, the chain may still be complete without it.
-        let intermediates: Vec<_> = others
-            .iter()
-            .filter_map(|der| Certificate::read(der))
-            .collect();
-        let mut presented = std::iter::once(&leaf).chain(&intermediates);
-        if let Some(revoked) = presented.find(|shown| self.revoked.contains(shown)) {
-            let subject = name_of(revoked.subject);
-            return Err(Distrust::Revoked { subject });
+    ) -> Result<Certificate, Distrust> {
+        let leaf = self.read_shown(der)?;
+        if leaf.key.handshake_algorithm().is_none() {
+            return Err(unsupported_key(&leaf));
         }
+        let mut seen = HashSet::new();
+        let others = others.iter().filter(|der| seen.insert(*der));
+        let others: Result<Vec<_>, _> = others.map(|der| self.read_shown(der)).collect();
         let search = Search {
             roots: &self.roots,
-            intermediates,
-            algorithms: self.algorithms.all,
+            intermediates: &others?,
             usage,
             now: i64::try_from(now.as_secs()).unwrap_or(i64::MAX),
         };
         search.verify(der, &leaf)?;
         if let Some(host) = host
-            && !Host::parse(host).is_named_by(&leaf)
+            && !Host::parse(host).is_named_by(&leaf.extensions.names)
         {
-            return Err(wrong_host(host, &leaf));
+            return Err(wrong_host(host, &leaf.extensions.names));
         }
-        self.allowed.check(&leaf)
+        self.allowed.check(&leaf)?;
+        Ok(leaf)
+    }
+
+    /// As in etcd, these conditions hold also for a certificate that the chain does not need.
+    fn read_shown(&self, der: &CertificateDer<'_>) -> Result<Certificate, Distrust> {
+        let certificate = read(der)?;
+        if self.revoked.contains(&certificate) {
+            let subject = certificate.subject.label();
+            return Err(Distrust::Revoked { subject });
+        }
+        if !certificate.key.is_usable() {
+            return Err(unsupported_key(&certificate));
+        }
+        Ok(certificate)
     }
 }
 
-fn wrong_host(host: &str, certificate: &Certificate<'_>) -> Distrust {
-    let addresses = certificate.ip_addresses().map(|ip| ip.to_string());
-    let mut names: Vec<String> = certificate.dns_names().map(str::to_owned).collect();
-    names.extend(addresses);
+/// Reads a certificate that the other side has shown.
+pub(crate) fn read(der: &[u8]) -> Result<Certificate, Distrust> {
+    Certificate::read(der).map_err(|reason| match reason {
+        MALFORMED => Distrust::Malformed,
+        reason => Distrust::Invalid { reason },
+    })
+}
+
+fn unsupported_key(certificate: &Certificate) -> Distrust {
+    let subject = certificate.subject.label();
+    Distrust::UnsupportedKey { subject }
+}
+
+fn wrong_host(host: &str, listed: &Names) -> Distrust {
+    let mut names = listed.dns.clone();
+    names.extend(listed.addresses.iter().map(ToString::to_string));
     let names = match names.is_empty() {
         true => "no host (a common name does not count; it needs subject alternative names)".into(),
         false => names.join(", "),
@@ -112,7 +140,9 @@ macro_rules! verify_signatures {
             signed: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, rustls::Error> {
             let algorithms = &self.$algorithms;
-            verify_signature(algorithms, message, certificate, signed, Version::Tls12)
+            // In TLS 1.2 a client signs the messages themselves, and not their hash.
+            let message = odd_name::as_sent(message);
+            verify_signature(algorithms, &message, certificate, signed, Version::Tls12)
         }
 
         fn verify_tls13_signature(
@@ -150,10 +180,9 @@ impl ServerCertVerifier for Trust {
 }
 
 impl ClientCertVerifier for Trust {
-    /// Returns no names, so that clients send the certificate that they have. With a list, some
-    /// clients send none if they do not find its issuer there.
+    /// A client with several certificates chooses by these names.
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        &[]
+        self.roots.names()
     }
 
     fn verify_client_cert(
@@ -205,8 +234,9 @@ fn verify_signature(
     signed: &DigitallySignedStruct,
     version: Version,
 ) -> Result<HandshakeSignatureValid, rustls::Error> {
-    let malformed = || refuse(Distrust::Malformed);
-    let certificate = Certificate::read(certificate).ok_or_else(malformed)?;
+    let certificate = read(certificate).map_err(refuse)?;
+    let key_algorithm = certificate.key.handshake_algorithm();
+    let key_algorithm = key_algorithm.ok_or_else(|| refuse(unsupported_key(&certificate)))?;
     let mut schemes = algorithms.mapping.iter();
     let fitting = schemes.find(|(scheme, _)| *scheme == signed.scheme);
     let fitting = fitting.map_or(&[][..], |(_, algorithms)| *algorithms);
@@ -218,9 +248,10 @@ fn verify_signature(
     };
     let verified = fitting
         .iter()
-        .filter(|algorithm| algorithm.public_key_alg_id().as_ref() == certificate.key_algorithm)
+        .filter(|algorithm| algorithm.public_key_alg_id() == key_algorithm)
         .any(|algorithm| {
-            let verified = algorithm.verify_signature(certificate.key, message, signed.signature());
+            let verified =
+                algorithm.verify_signature(&certificate.key.bytes, message, signed.signature());
             verified.is_ok()
         });
     match verified {

@@ -122,7 +122,36 @@ fn forged_tokens_are_refused() {
 }
 
 #[test]
+fn keys_are_read_by_their_content() {
+    let folder = tempfile::tempdir().unwrap();
+    let relabelled = |name: &str, label: &str| {
+        let block = pem::parse(std::fs::read(testdata(name)).unwrap()).unwrap();
+        let block = pem::encode(&pem::Pem::new(label, block.contents()));
+        let path = folder.path().join(name);
+        std::fs::write(&path, format!("\u{feff}{block}")).unwrap();
+        path.to_str().unwrap().to_owned()
+    };
+    for (algorithm, private, public) in [
+        ("RS256", "rsa.key", Some("rsa-pkcs1.pub")),
+        ("PS256", "rsa-2432.key", None),
+        ("ES256", "p256-keytool.key", None),
+        ("ES256", "p256-sec1-no-public.key", Some("p256.pub")),
+        ("ES512", "p521.key", Some("p521.pub")),
+    ] {
+        for label in ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"] {
+            let signing = tokens(algorithm, Some(&relabelled(private, label)), public);
+            let token = signing.sign("ann", 7, NOW).unwrap();
+            assert!(
+                signing.verify(&token, NOW).is_some(),
+                "{private} as {label}"
+            );
+        }
+    }
+}
+
+#[test]
 fn keys_that_cannot_be_used() {
+    assert!(error("RS256", None, Some("rsa-1024.pub")).contains("2048 to 8192 bits"));
     assert_eq!(error("RS256", None, None), "missing key data");
     assert_eq!(error("HS256", None, Some("rsa.pub")), "missing key data");
     let mismatch = "public and private keys don't match";

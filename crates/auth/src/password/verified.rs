@@ -1,9 +1,9 @@
 //! Remembers which passwords were right.
 
+use aws_lc_rs::error::Unspecified;
+use aws_lc_rs::hmac;
+use aws_lc_rs::rand::SystemRandom;
 use parking_lot::Mutex;
-use ring::error::Unspecified;
-use ring::hmac;
-use ring::rand::SystemRandom;
 
 use super::PasswordHash;
 use crate::recent::{Digest, RecentMap};

@@ -3,8 +3,9 @@
 use rcgen::{CertificateParams, CustomExtension, GeneralSubtree, NameConstraints, SanType};
 
 use super::*;
-use crate::sets::Issued;
+use crate::sets::{Issued, value};
 
+const NAME_CONSTRAINTS: &[u64] = &[2, 5, 29, 30];
 const POLICIES: &[u64] = &[2, 5, 29, 32];
 const POLICY_MAPPINGS: &[u64] = &[2, 5, 29, 33];
 const POLICY_CONSTRAINTS: &[u64] = &[2, 5, 29, 36];
@@ -152,4 +153,144 @@ fn a_required_policy_must_lead_through_the_whole_chain() {
             false => assert_refused(&ca, &leaf.unwrap(), "policy"),
         }
     }
+}
+
+/// Name constraints that permit names of one kind, by the tag of that kind.
+fn permitting(tag: u8, name: &[u8]) -> Vec<u8> {
+    value(0x30, &value(0xa0, &value(0x30, &value(tag, name))))
+}
+
+fn limited_by(ca: &Ca, extensions: &[(&[u64], &[u8])], is_critical: bool) -> Ca {
+    let limited = ca.intermediate("limited", |params| {
+        add(params, extensions);
+        for extension in &mut params.custom_extensions {
+            extension.set_criticality(is_critical);
+        }
+    });
+    limited.unwrap()
+}
+
+#[test]
+fn constraints_for_uris_and_mail_are_applied() {
+    let ca = Ca::new("etcd-ca").unwrap();
+    let uri = |text: &str| SanType::URI(text.try_into().unwrap());
+    let mail = |text: &str| SanType::Rfc822Name(text.try_into().unwrap());
+    for (tag, inside, outside) in [
+        (
+            0x86,
+            uri("spiffe://example.org/m1"),
+            uri("spiffe://example.org@other.org/m1"),
+        ),
+        (0x81, mail("m1@example.org"), mail("m1@other.org")),
+    ] {
+        let limited = limited_by(
+            &ca,
+            &[(NAME_CONSTRAINTS, &permitting(tag, b"example.org"))],
+            true,
+        );
+        let [inside, outside] = [inside, outside].map(|name| {
+            let add = |params: &mut CertificateParams| params.subject_alt_names.push(name);
+            limited.issue("m1", Purpose::Both, add).unwrap()
+        });
+        assert_admitted(&ca, &inside);
+        assert_refused(&ca, &outside, "must not issue");
+    }
+}
+
+#[test]
+fn constraints_for_subjects_are_skipped_unless_they_are_critical() {
+    let ca = Ca::new("etcd-ca").unwrap();
+    let constraints = permitting(0xa4, &value(0x30, &[]));
+    let leaf = |is_critical| {
+        named(
+            &limited_by(&ca, &[(NAME_CONSTRAINTS, &constraints)], is_critical),
+            "m1",
+        )
+    };
+    assert_admitted(&ca, &leaf(false));
+    assert_refused(&ca, &leaf(true), "critical extension");
+}
+
+#[test]
+fn extensions_that_go_knows_may_be_critical() {
+    let ca = Ca::new("etcd-ca").unwrap();
+    let crl_points = value(
+        0x30,
+        &value(
+            0x30,
+            &value(0xa0, &value(0xa0, &value(0x86, b"http://ca.example/crl"))),
+        ),
+    );
+    for extension in [
+        (POLICY_CONSTRAINTS, &[0x30, 3, 0x80, 1, 5][..]),
+        (POLICY_MAPPINGS, FIRST_TO_SECOND),
+        (INHIBIT_ANY_POLICY, &[2, 1, 0]),
+        (&[2, 5, 29, 31], &crl_points),
+    ] {
+        assert_admitted(&ca, &named(&limited_by(&ca, &[extension], true), "m1"));
+    }
+}
+
+/// x509-parser would drop the excluded names behind an empty list of permitted ones.
+#[test]
+fn constraints_are_read_whole_or_not_at_all() {
+    let ca = Ca::new("etcd-ca").unwrap();
+    let excluded = value(0xa1, &value(0x30, &value(0x82, b"m1")));
+    let permitted = value(0xa0, &value(0x30, &value(0x82, b"")));
+    for lists in [
+        [value(0xa0, &[]), excluded.clone()],
+        [excluded.clone(), permitted],
+    ] {
+        let limited = limited_by(
+            &ca,
+            &[(NAME_CONSTRAINTS, &value(0x30, &lists.concat()))],
+            false,
+        );
+        let trusted = vec![CertificateDer::from_pem_slice(limited.pem().as_bytes()).unwrap()];
+        assert!(crate::roots::Roots::new(trusted).is_err());
+    }
+}
+
+#[test]
+fn a_refusal_names_the_limit_of_the_ca() {
+    let ca = Ca::new("etcd-ca").unwrap();
+    let for_lists = ca.intermediate("lists", |params| {
+        params.key_usages = vec![rcgen::KeyUsagePurpose::CrlSign]
+    });
+    assert_refused(
+        &ca,
+        &named(&for_lists.unwrap(), "m1"),
+        "not the one for signing certificates",
+    );
+    let last = ca.intermediate("last", |params| {
+        params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Constrained(0));
+    });
+    let below = last.unwrap().intermediate("below", |_| {}).unwrap();
+    assert_refused(&ca, &named(&below, "m1"), "path length");
+}
+
+/// covers: P-A-09
+#[test]
+fn the_work_for_a_chain_is_bounded() {
+    let ca = Ca::new("etcd-ca").unwrap();
+    let names = || (0..600).map(|number| format!("n{number}"));
+    let limited = ca.intermediate("limited", |params| {
+        params.name_constraints = Some(NameConstraints {
+            permitted_subtrees: Vec::new(),
+            excluded_subtrees: names()
+                .map(|name| GeneralSubtree::DnsName(name + "x"))
+                .collect(),
+        });
+    });
+    let leaf = limited.unwrap().issue("m1", Purpose::Both, |params| {
+        let names = names().map(|name| SanType::DnsName(name.try_into().unwrap()));
+        params.subject_alt_names.extend(names);
+    });
+    assert_refused(&ca, &leaf.unwrap(), "too many");
+    // Each of these CAs is a candidate for the issuer of each other.
+    let stranger = Ca::new("same").unwrap();
+    let last = (0..30).fold(stranger, |above, _| {
+        above.intermediate("same", |_| {}).unwrap()
+    });
+    assert_refused(&ca, &named(&last, "m1"), "too many");
 }
