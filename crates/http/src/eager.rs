@@ -5,6 +5,7 @@ use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, BytesMut};
+use ferrod_tls::HelloFilter;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
@@ -17,6 +18,10 @@ const READ_BYTES: usize = 32 << 10;
 pub struct Eager {
     stream: TcpStream,
     received: BytesMut,
+    /// How many of the received bytes rustls may have.
+    released: usize,
+    /// For connections from clients.
+    filter: Option<HelloFilter>,
 }
 
 impl Eager {
@@ -26,7 +31,24 @@ impl Eager {
         Eager {
             stream,
             received: BytesMut::new(),
+            released: 0,
+            filter: None,
         }
+    }
+
+    /// Wraps the socket of a client, which may send any server name.
+    pub(crate) fn accepted(stream: TcpStream) -> Eager {
+        Eager {
+            filter: Some(HelloFilter::default()),
+            ..Eager::new(stream)
+        }
+    }
+
+    /// Whether the client has sent a server name that rustls must not see.
+    pub(crate) fn has_hidden_name(&self) -> bool {
+        self.filter
+            .as_ref()
+            .is_some_and(HelloFilter::has_hidden_name)
     }
 }
 
@@ -36,16 +58,31 @@ impl AsyncRead for Eager {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Eager { stream, received } = &mut *self;
-        if received.is_empty() {
+        let Eager {
+            stream,
+            received,
+            released,
+            filter,
+        } = &mut *self;
+        while *released == 0 {
+            *released = match filter {
+                Some(filter) => filter.release(received),
+                None => received.len(),
+            };
+            if *released > 0 {
+                break;
+            }
             received.reserve(READ_BYTES);
             let read = pin!(stream.read_buf(received)).poll(cx);
-            if read.is_pending() {
+            if read.is_pending() && received.is_empty() {
                 *received = BytesMut::new();
             }
-            ready!(read)?;
+            if ready!(read)? == 0 {
+                break;
+            }
         }
-        let count = received.len().min(buffer.remaining());
+        let count = (*released).min(buffer.remaining());
+        *released -= count;
         buffer.put_slice(&received[..count]);
         received.advance(count);
         Poll::Ready(Ok(()))

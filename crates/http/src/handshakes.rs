@@ -76,8 +76,11 @@ impl Handshakes {
     async fn shake_hands(&self, stream: TcpStream) -> Result<TlsStream<Eager>, Failure> {
         // A silent client costs no more than a socket and a task.
         stream.readable().await?;
-        let hello = LazyConfigAcceptor::new(Acceptor::default(), Eager::new(stream)).await?;
-        let config = self.tls.config_for(&hello.client_hello());
+        let hello = LazyConfigAcceptor::new(Acceptor::default(), Eager::accepted(stream)).await?;
+        let config = match hello.io.has_hidden_name() {
+            true => self.tls.config_for_hidden_name(&hello.client_hello()),
+            false => self.tls.config_for(&hello.client_hello()),
+        };
         let stream = hello.into_stream(config).await?;
         check_resumed(stream.get_ref().1).map_err(|error| Failure {
             text: error.to_string(),
