@@ -101,7 +101,7 @@ enum Command {
         /// The software, such as `kubernetes`; all if none is given
         names: Vec<String>,
     },
-    /// Checks that the optimised programs are small
+    /// Prints the sizes of the optimised programs
     Sizes,
     /// Builds packages for users in `target/packages`, and checks them
     Package {
