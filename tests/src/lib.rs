@@ -11,6 +11,7 @@ pub mod bad_input;
 pub mod bench;
 pub mod beside_etcd;
 pub mod binaries;
+pub mod chains;
 pub mod check;
 pub mod clients;
 pub mod clock;

@@ -2,7 +2,9 @@
 //! renewal under load, and strangers.
 
 mod forged;
+pub(crate) mod go;
 mod members;
+mod server_names;
 mod sets;
 mod silent;
 
@@ -23,6 +25,7 @@ use crate::harness::{Program, Setup, block_on};
 
 pub use forged::forged_certificates;
 pub use members::{between_members, made_by_members};
+pub use server_names::server_names;
 pub use sets::{Options, run};
 pub use silent::silent_clients;
 

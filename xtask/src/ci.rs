@@ -69,6 +69,8 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             e2e("bad neighbours", &["neighbours"]),
             e2e("data from etcd", &["from-etcd"]),
             e2e("certificates", &["tls"]),
+            e2e("chains against Go", &["chains"]),
+            e2e("server names", &["server-names"]),
             e2e("pods", &["pods"]),
             Suite::new("packages", packages(root)),
         ],

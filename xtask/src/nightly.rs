@@ -48,6 +48,8 @@ const SUITES: &[(&str, &[&str])] = &[
         &["from-etcd", "--seeds=10", "--from-3-5"],
     ),
     ("certificates", &["tls"]),
+    ("chains against Go", &["chains", "--chains=20000"]),
+    ("server names", &["server-names"]),
     ("silent connections", &["tls", "--silent=50000"]),
     ("dashboard", &["dashboard", "--keys=1000000"]),
     ("members", &["members"]),

@@ -4,9 +4,10 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use ferrod_tests::{
-    backups, bad_input, beside_etcd, clients, cluster, crash, damage, dashboard, differential,
-    directories, discovery, drill, failover, from_etcd, gateway, interop, judges, kubernetes,
-    life_cycle, members, neighbours, operation, pods, proxies, script, tls, upkeep, users,
+    backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage, dashboard,
+    differential, directories, discovery, drill, failover, from_etcd, gateway, interop, judges,
+    kubernetes, life_cycle, members, neighbours, operation, pods, proxies, script, tls, upkeep,
+    users,
 };
 
 /// Whole processes against real etcd and real clients.
@@ -68,6 +69,10 @@ enum Suite {
     Operation,
     /// Certificates of all origins, with ferrod and etcd, ferroctl and etcdctl
     Tls(tls::Options),
+    /// Random chains of certificates: ferrod admits none that Go refuses
+    Chains(chains::Options),
+    /// Go's TLS client is served whatever server name it sends
+    ServerNames,
     /// Clients in Go, Python, JavaScript and Rust that others have written
     Clients(clients::Options),
     /// The real etcdctl does the same on ferrod as on etcd
@@ -121,6 +126,8 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::Operation => operation::run_on_etcd(),
         Suite::Tls(options) => tls::run(&options),
         Suite::LifeCycle(options) => life_cycle::run(&options),
+        Suite::Chains(options) => chains::run(&options),
+        Suite::ServerNames => tls::server_names(),
         Suite::Members(options) => members::run(&options),
         Suite::Directories(options) => directories::run(&options),
         Suite::Discovery(options) => discovery::run(&options),
