@@ -177,7 +177,7 @@ fn members_speak_tls_with_each_other() {
     tls::between_members(FERROD.as_ref()).unwrap();
 }
 
-/// covers: P-A-08, S-01, S-02
+/// covers: P-A-08, S-02
 #[test]
 fn the_owner_of_an_old_certificate_cannot_issue_others() {
     tls::forged_certificates(FERROD.as_ref()).unwrap();

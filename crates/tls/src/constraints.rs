@@ -97,11 +97,12 @@ impl Constraints {
         if permitted.is_empty() && excluded.is_empty() {
             return true;
         }
-        // Go may miss the addresses of a network that are below the one with which it is written.
-        let permits = |network: &Network| {
-            network.contains(ip) && network.address <= ip && !is_mapped(network.address)
-        };
+        // Go may miss the addresses of a network that are below the one with which it is written,
+        // and any IPv6 network behind a mapped one.
+        let is_hidden = ip.is_ipv6() && permitted.iter().any(|network| is_mapped(network.address));
+        let permits = |network: &Network| network.contains(ip) && network.address <= ip;
         !is_mapped(ip)
+            && !is_hidden
             && (permitted.is_empty() || permitted.iter().any(permits))
             && !excluded.iter().any(|network| network.contains(ip))
     }

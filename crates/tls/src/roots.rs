@@ -45,6 +45,9 @@ impl Roots {
 
     fn add(&mut self, der: &[u8]) -> Result<(), Flaw> {
         let certificate = Certificate::read(der)?;
+        if certificate.key.is_unreadable() {
+            return Err("its public key is damaged or on an unknown curve");
+        }
         if self.encoded.insert(der.to_vec()) {
             self.certificates.push(certificate);
         }

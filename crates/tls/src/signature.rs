@@ -13,6 +13,15 @@ use x509_parser::oid_registry as oid;
 use x509_parser::public_key::RSAPublicKey;
 use x509_parser::x509::{AlgorithmIdentifier, SubjectPublicKeyInfo};
 
+/// Identifiers that x509-parser has no names for.
+const P224: &[u8] = &[0x2b, 0x81, 4, 0, 33];
+const X25519: &[u8] = &[0x2b, 0x65, 0x6e];
+const KNOWN_KEYS: [oid::Oid<'static>; 3] = [
+    oid::OID_PKCS1_RSAENCRYPTION,
+    oid::OID_KEY_TYPE_EC_PUBLIC_KEY,
+    oid::OID_SIG_ED25519,
+];
+
 /// A public key, which may be of a kind that nothing can be done with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PublicKey {
@@ -31,7 +40,10 @@ enum KeyKind {
     P384,
     P521,
     Ed25519,
+    /// Go reads a certificate with such a key, if only to skip it.
     Unsupported,
+    /// Go does not.
+    Unreadable,
 }
 
 /// How a certificate is signed.
@@ -86,8 +98,13 @@ impl PublicKey {
                 _ if curve == oid::OID_EC_P256.as_bytes() => KeyKind::P256,
                 _ if curve == oid::OID_NIST_EC_P384.as_bytes() => KeyKind::P384,
                 _ if curve == oid::OID_NIST_EC_P521.as_bytes() => KeyKind::P521,
-                _ => KeyKind::Unsupported,
+                P224 => KeyKind::Unsupported,
+                _ => KeyKind::Unreadable,
             },
+            None if algorithm.as_bytes() == X25519 && bytes.len() == 32 => KeyKind::Unsupported,
+            _ if KNOWN_KEYS.contains(algorithm) || algorithm.as_bytes() == X25519 => {
+                KeyKind::Unreadable
+            }
             _ => KeyKind::Unsupported,
         };
         PublicKey { kind, bytes }
@@ -101,7 +118,7 @@ impl PublicKey {
             KeyKind::P384 => Some(alg_id::ECDSA_P384),
             KeyKind::P521 => Some(alg_id::ECDSA_P521),
             KeyKind::Ed25519 => Some(alg_id::ED25519),
-            KeyKind::ShortRsa | KeyKind::Unsupported => None,
+            KeyKind::ShortRsa | KeyKind::Unsupported | KeyKind::Unreadable => None,
         }
     }
 
@@ -112,9 +129,14 @@ impl PublicKey {
             KeyKind::P384 => &aws::ECDSA_P384_SHA384_ASN1,
             KeyKind::P521 => &aws::ECDSA_P521_SHA512_ASN1,
             KeyKind::Rsa | KeyKind::ShortRsa | KeyKind::Ed25519 => return true,
-            KeyKind::Unsupported => return false,
+            KeyKind::Unsupported | KeyKind::Unreadable => return false,
         };
         ParsedPublicKey::new(curve, &self.bytes).is_ok()
+    }
+
+    /// Whether etcd would refuse a CA file with this key, even if it had no use for it.
+    pub(crate) fn is_unreadable(&self) -> bool {
+        self.kind != KeyKind::Unsupported && !self.is_usable()
     }
 
     /// Verifies the signature of a certificate.
@@ -155,7 +177,8 @@ impl PublicKey {
             (P521, Ecdsa(Sha384)) => &aws::ECDSA_P521_SHA384_ASN1,
             (P521, Ecdsa(Sha512)) => &aws::ECDSA_P521_SHA512_ASN1,
             (KeyKind::Ed25519, SignatureKind::Ed25519) => &aws::ED25519,
-            (ShortRsa, RsaPkcs1(_) | RsaPss(_)) | (KeyKind::Unsupported, _) => {
+            (ShortRsa, RsaPkcs1(_) | RsaPss(_))
+            | (KeyKind::Unsupported | KeyKind::Unreadable, _) => {
                 return Err(Unverified::Key);
             }
             _ => return Err(Unverified::Wrong),
@@ -165,7 +188,7 @@ impl PublicKey {
 
 fn rsa_kind(key: &[u8]) -> KeyKind {
     let Ok((_, RSAPublicKey { modulus, exponent })) = RSAPublicKey::from_der(key) else {
-        return KeyKind::Unsupported;
+        return KeyKind::Unreadable;
     };
     let bits = |number: &[u8]| match number {
         [..0x80, ..] => BigUint::from_bytes_be(number).bits(),
@@ -174,6 +197,7 @@ fn rsa_kind(key: &[u8]) -> KeyKind {
     match (bits(modulus), bits(exponent)) {
         (2048..=8192, 2..=31) => KeyKind::Rsa,
         (1024..2048, 2..=31) => KeyKind::ShortRsa,
+        (0, _) | (_, 0 | 64..) => KeyKind::Unreadable,
         _ => KeyKind::Unsupported,
     }
 }

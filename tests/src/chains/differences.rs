@@ -41,15 +41,16 @@ impl Difference {
             Distrust::Invalid { reason } => reason,
             _ => "",
         };
+        let is_malformed = *refusal == Distrust::Malformed || flaw.contains("strict DER");
         let is_constraint = matches!(refusal, Distrust::Constraint { .. });
         match self {
             Difference::ShortKey | Difference::UnusedKey => {
                 matches!(refusal, Distrust::UnsupportedKey { .. })
             }
-            Difference::OldWithExtensions => flaw.contains("not of X.509 version 3"),
-            Difference::LaxEncoding => {
-                *refusal == Distrust::Malformed || flaw.contains("strict DER")
+            Difference::OldWithExtensions => {
+                is_malformed || flaw.contains("not of X.509 version 3")
             }
+            Difference::LaxEncoding => is_malformed,
             Difference::OddUri => is_constraint || flaw.contains("URI"),
             Difference::QuotedMail => is_constraint || flaw.contains("name constraint"),
             Difference::MappedAddress | Difference::HostBits => is_constraint,

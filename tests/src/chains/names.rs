@@ -156,6 +156,8 @@ impl Generator<'_> {
             true => self.pick(ADDRESSES),
             false => self.usual_or_odd(HOSTS, ODD_HOSTS, 2),
         });
+        let is_mapped = texts.iter().any(|text| text.starts_with("::ffff"));
+        self.note(is_mapped, Difference::MappedAddress);
         let names = texts.map(|text| match is_address {
             true => value(IP, &octets(text)),
             false => value(DNS, text.as_bytes()),
@@ -239,6 +241,7 @@ impl Generator<'_> {
 
     fn network(&mut self) -> Vec<u8> {
         let (address, prefix_len) = self.pick(NETWORKS);
+        self.note(prefix_len == 96, Difference::MappedAddress);
         self.note(prefix_len == 15, Difference::HostBits);
         let address = octets(address);
         let mask = !u128::MAX.checked_shr(prefix_len).unwrap_or(0);

@@ -47,7 +47,7 @@ pub fn forged_certificates(ferrod: &Path) -> Result<()> {
         &false_server.ca,
         Some(&root),
     );
-    let error = asked.map_or_else(|error| error.to_string(), |page| page);
+    let error = asked.unwrap_or_else(|error| error.to_string());
     ensure!(error.contains("NotCa"), "a false server: {error}");
     member.stop()?;
     Ok(())

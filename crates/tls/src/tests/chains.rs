@@ -72,7 +72,6 @@ fn named(ca: &Ca, name: &str) -> Issued {
     ca.issue("m1", Purpose::Both, add).unwrap()
 }
 
-/// covers: P-A-08, S-01
 #[test]
 fn a_certificate_of_version_1_is_a_ca_only_in_the_ca_file() {
     let ca = Ca::new("etcd-ca").unwrap();
@@ -85,7 +84,6 @@ fn a_certificate_of_version_1_is_a_ca_only_in_the_ca_file() {
     assert_admitted(&user, &forged);
 }
 
-/// covers: P-A-08
 #[test]
 fn no_spelling_of_a_name_escapes_its_exclusion() {
     let ca = Ca::new("etcd-ca").unwrap();
@@ -124,7 +122,6 @@ fn a_name_with_a_dot_at_its_end_is_not_the_allowed_host() {
     }
 }
 
-/// covers: P-A-08
 #[test]
 fn a_required_policy_must_lead_through_the_whole_chain() {
     let ca = Ca::new("etcd-ca").unwrap();
@@ -237,10 +234,7 @@ fn constraints_are_read_whole_or_not_at_all() {
     let ca = Ca::new("etcd-ca").unwrap();
     let excluded = value(0xa1, &value(0x30, &value(0x82, b"m1")));
     let permitted = value(0xa0, &value(0x30, &value(0x82, b"")));
-    for lists in [
-        [value(0xa0, &[]), excluded.clone()],
-        [excluded.clone(), permitted],
-    ] {
+    for lists in [[value(0xa0, &[]), excluded.clone()], [excluded, permitted]] {
         let limited = limited_by(
             &ca,
             &[(NAME_CONSTRAINTS, &value(0x30, &lists.concat()))],
@@ -269,7 +263,6 @@ fn a_refusal_names_the_limit_of_the_ca() {
     assert_refused(&ca, &named(&below, "m1"), "path length");
 }
 
-/// covers: P-A-09
 #[test]
 fn the_work_for_a_chain_is_bounded() {
     let ca = Ca::new("etcd-ca").unwrap();

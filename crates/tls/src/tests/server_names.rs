@@ -69,7 +69,6 @@ fn only_odd_names_are_hidden() {
     }
 }
 
-/// covers: P-A-09
 #[test]
 fn damaged_hellos_are_passed_on_or_restored_whole() {
     let hello = hello("etcd:2379");
