@@ -83,7 +83,7 @@ fn catch_up(core: &mut Core, actions: &mut Vec<Action>) -> bool {
                     Some(last) => Input::Applied(last.index),
                     None => continue,
                 },
-                Action::JudgeChange(change) => Input::ChangeJudged {
+                Action::CheckChange(change) => Input::ChangeChecked {
                     index: change.index,
                     accepted: true,
                 },
