@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use ferrod_http::listener::{Acceptor, is_temporary};
 use ferrod_http::reply::{Reply, reply, text};
-use ferrod_http::{ByteStream, serve_http1};
+use ferrod_http::{ByteStream, Handshakes, serve_http1};
 use ferrod_tls::ServerTls;
 use futures_util::FutureExt as _;
 use http::{HeaderValue, Request, StatusCode};
 use hyper::body::Incoming;
 use tokio::net::TcpStream;
-use tokio_rustls::TlsAcceptor;
 
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Limit of unfinished TLS handshakes. Only probes and scrapes get anything here.
+const HANDSHAKES_MAX: usize = 1024;
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(100);
 
 /// The only metric that is known without a log. Prometheus would discard a page with an error.
@@ -30,10 +30,11 @@ pub(in crate::member) async fn serve(
     tls: Option<Arc<ServerTls>>,
     reason: Arc<str>,
 ) {
+    let handshakes = tls.map(|tls| Arc::new(Handshakes::new(tls, HANDSHAKES_MAX, "client")));
     loop {
         match listener.accept().await {
             Ok((stream, _)) => {
-                let task = answer(stream, tls.clone(), reason.clone());
+                let task = answer(stream, handshakes.clone(), reason.clone());
                 tokio::spawn(task.boxed());
             }
             Err(error) if is_temporary(&error) => tokio::time::sleep(EXHAUSTED_PAUSE).await,
@@ -42,16 +43,13 @@ pub(in crate::member) async fn serve(
     }
 }
 
-async fn answer(stream: TcpStream, tls: Option<Arc<ServerTls>>, reason: Arc<str>) {
-    let stream: Box<dyn ByteStream> = match tls {
+async fn answer(stream: TcpStream, handshakes: Option<Arc<Handshakes>>, reason: Arc<str>) {
+    let stream: Box<dyn ByteStream> = match handshakes {
         None => Box::new(stream),
-        Some(tls) => {
-            let handshake = TlsAcceptor::from(tls.config()).accept(stream);
-            match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
-                Ok(Ok(stream)) => Box::new(stream),
-                _ => return,
-            }
-        }
+        Some(handshakes) => match handshakes.accept(stream).await {
+            Some(stream) => Box::new(stream),
+            None => return,
+        },
     };
     let answer = move |request: Request<Incoming>| {
         std::future::ready(page(request.uri().path(), &reason)).boxed()
