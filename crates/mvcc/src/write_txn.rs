@@ -99,20 +99,32 @@ impl<'s> WriteTxn<'s> {
         query: &RangeQuery<'_>,
         sink: &mut Sink<'_>,
     ) -> Result<RangeResult, Error> {
+        self.range_within(query, &WorkLimit::unlimited(), sink)
+    }
+
+    /// As [`WriteTxn::range`], for a read that no change depends on: all members must finish the
+    /// others.
+    ///
+    /// # Errors
+    /// Also [`Error::Interrupted`] beyond the limit. The transaction can continue then.
+    pub fn range_within(
+        &mut self,
+        query: &RangeQuery<'_>,
+        work_limit: &WorkLimit,
+        sink: &mut Sink<'_>,
+    ) -> Result<RangeResult, Error> {
         let revision = self.revision();
         let at = resolve(query.revision, revision, self.space.compacted)?;
         if query.needs_rows() {
             self.space.read_txn()?;
         }
         let mut scratch = std::mem::take(&mut self.scratch);
-        // All members must finish the read, so it has no limit.
-        let work_limit = WorkLimit::unlimited();
         let evaluation = Evaluation {
             index: &self.space.index,
             rows: self.rows(),
             query,
             at,
-            work_limit: &work_limit,
+            work_limit,
         };
         let (count, more) = evaluation.run(&mut scratch, sink)?;
         self.scratch = scratch;

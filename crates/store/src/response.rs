@@ -92,6 +92,11 @@ impl ResponseBudget {
             .then(|| key_value(Bytes::copy_from_slice(row.encoded)))
     }
 
+    /// Gives up the response for another reason than its size.
+    pub(crate) fn give_up(&mut self) {
+        self.is_exceeded = true;
+    }
+
     /// Whether the response cannot be sent, so that further rows need not be read.
     pub(crate) fn is_exceeded(&self) -> bool {
         self.is_exceeded

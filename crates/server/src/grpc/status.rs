@@ -74,7 +74,7 @@ pub(crate) fn txn_keeps_too_much() -> Status {
 /// The status for a write that has taken effect, but whose response was given up.
 pub(crate) fn applied_without_response() -> Status {
     Status::resource_exhausted(
-        "etcdserver: request was applied, but its response is too large, or the client has too many unread ones",
+        "etcdserver: request was applied, but its response is too large or too costly, or the client has too many unread ones",
     )
 }
 

@@ -3,7 +3,9 @@
 
 use bytes::Bytes;
 use ferrod_lease::LeaseId;
-use ferrod_mvcc::{Changes, Error as MvccError, KeyRange, RangeQuery, RangeResult, WriteTxn};
+use ferrod_mvcc::{
+    Changes, Error as MvccError, KeyRange, RangeQuery, RangeResult, WorkLimit, WriteTxn,
+};
 use ferrod_proto::etcdserverpb::{
     DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
     ResponseHeader, ResponseOp, TxnRequest, TxnResponse, request_op::Request,
@@ -20,6 +22,10 @@ use crate::rows::{RowCallback, Rows};
 use crate::txn::{self, TxnPath, looks_back};
 use crate::{Answer, ApplyResult, Error, Operations, Recipient};
 
+/// Limit for the work of the reads in one entry. A trial refuses more, but it sees neither the
+/// transaction's own writes nor those that are still on their way.
+const READ_WORK_MAX: u64 = 2 << 30;
+
 impl Store {
     /// Runs a write transaction on keys and leases, and commits it if `run` succeeds.
     pub(super) fn write<A>(
@@ -33,6 +39,8 @@ impl Store {
             leases: &self.leases,
             compacted,
             room: ResponseBudget::new(recipient),
+            work_limit: WorkLimit::of(READ_WORK_MAX),
+            has_read_range: false,
             operations: Operations::default(),
         };
         let answer = run(&mut write)?;
@@ -109,6 +117,10 @@ pub(super) struct Write<'s> {
     pub(super) compacted: i64,
     /// Counts the rows in the response.
     pub(super) room: ResponseBudget,
+    /// Limits the reads for the response, except for the first range, whose cost is that of the data
+    /// that it asks for.
+    work_limit: WorkLimit,
+    has_read_range: bool,
     pub(super) operations: Operations,
 }
 
@@ -290,8 +302,21 @@ impl Write<'_> {
         if self.room.is_exceeded() {
             return Ok(RangeResponse::default());
         }
-        read_range(request, &mut self.room, |query, sink| {
-            self.txn.range(query, sink)
-        })
+        let work_limit = match request.range_end.is_empty()
+            || std::mem::replace(&mut self.has_read_range, true)
+        {
+            true => &self.work_limit,
+            false => &WorkLimit::unlimited(),
+        };
+        let range = |query: &RangeQuery<'_>, sink: &mut RowCallback<'_>| {
+            self.txn.range_within(query, work_limit, sink)
+        };
+        match read_range(request, &mut self.room, range) {
+            Err(Error::Storage(MvccError::Interrupted)) => {
+                self.room.give_up();
+                Ok(RangeResponse::default())
+            }
+            read => read,
+        }
     }
 }

@@ -149,6 +149,24 @@ fn repeated_rows_are_given_up_and_the_writes_take_effect() {
 }
 
 #[test]
+fn reads_of_the_own_writes_of_a_transaction_are_bounded() {
+    let puts = (0..2_100).map(|key| Op::RequestPut(put(&format!("k{key}"))));
+    let of_none = Op::RequestRange(RangeRequest {
+        key: "k".into(),
+        range_end: "l".into(),
+        min_mod_revision: i64::MAX,
+        ..RangeRequest::default()
+    });
+    let request = txn(puts
+        .chain(vec![of_none; 2_100])
+        .chain([Op::RequestPut(put("last"))]));
+    let mut session = Session::new();
+    let answer = apply(&mut session, Request::Txn(request), Recipient::Waiting);
+    assert!(matches!(answer, Answer::TooLong(0)));
+    assert_eq!(session.store.summary().keys, 2_101);
+}
+
+#[test]
 fn a_large_response_without_repetition_is_whole() {
     let mut session = filled(40, MIB);
     let request = txn([range("k", "k2"), range("k2", "l"), Op::RequestPut(put("x"))]);
