@@ -20,8 +20,8 @@ pub use operation::Step;
 use operation::{Operation, Shape};
 use operator::Operator;
 pub use wrong_states::{
-    a_lost_database_is_not_rebuilt_from_the_log, differing_roles_are_found,
-    members_without_the_backup_recover,
+    a_lost_database_is_not_rebuilt_from_the_log, a_restored_database_does_not_overrule_the_cluster,
+    differing_roles_are_found, members_without_the_backup_recover,
 };
 
 /// Options of the suite.
@@ -142,7 +142,7 @@ mod tests {
     #[test]
     fn the_plans_cover_all_possible_pairs() {
         let mut covered = BTreeSet::new();
-        for seed in 1..=60 {
+        for seed in 1..=24 {
             assert!(operation::is_possible(&operation::plan(
                 seed,
                 20,

@@ -626,6 +626,12 @@ fn a_restored_member_does_not_start_from_its_log_alone() {
     life_cycle::a_lost_database_is_not_rebuilt_from_the_log(FERROD.as_ref()).unwrap();
 }
 
+/// covers: M-12
+#[test]
+fn a_restored_database_in_a_healthy_cluster_is_put_aside() {
+    life_cycle::a_restored_database_does_not_overrule_the_cluster(FERROD.as_ref()).unwrap();
+}
+
 /// covers: D-25
 #[test]
 fn members_compare_their_roles_when_one_starts() {

@@ -19,14 +19,13 @@
 mod comparison;
 mod hashes;
 mod hashing;
+mod joining;
 mod report;
 mod summaries;
 mod summary_verdict;
 mod verdict;
 
-pub(crate) use comparison::{
-    check_against_leader, check_before_serving, compare, request_comparison,
-};
+pub(crate) use comparison::{check_before_serving, compare, request_comparison};
 pub(crate) use hashing::start as start_hashing;
 pub(crate) use summaries::SummaryComparison;
 

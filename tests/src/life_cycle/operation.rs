@@ -1,6 +1,6 @@
 //! The operations of an operator, and which sequences of them are possible.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 use std::str::FromStr;
 
@@ -151,20 +151,15 @@ pub(super) fn plan(seed: u64, count: usize, covered: &mut BTreeSet<Pair>) -> Vec
     let (mut shape, mut steps) = (Shape::FIRST, Vec::<Step>::new());
     for _ in 0..count {
         let last = steps.last().map(|step| step.operation);
-        let is_new = |first, second| !covered.contains(&(first, second));
-        // A new pair now is better than one with the next step.
-        let gain = |(operation, after): &(Operation, Shape)| {
-            let now = last.is_some_and(|last| is_new(last, *operation));
-            (
-                now,
-                after.successors().any(|(next, _)| is_new(*operation, next)),
-            )
-        };
         let mut candidates: Vec<_> = shape.successors().collect();
         rng.shuffle(&mut candidates);
+        let distance = |(operation, after): &(Operation, Shape)| match last {
+            Some(last) if !covered.contains(&(last, *operation)) => 0,
+            _ => steps_to_new_pair((*operation, *after), covered),
+        };
         let (operation, after) = candidates
             .into_iter()
-            .max_by_key(gain)
+            .min_by_key(distance)
             .expect("a backup is always possible");
         covered.extend(last.map(|last| (last, operation)));
         steps.push(Step {
@@ -174,6 +169,22 @@ pub(super) fn plan(seed: u64, count: usize, covered: &mut BTreeSet<Pair>) -> Vec
         shape = after;
     }
     steps
+}
+
+/// The fewest steps after an operation that end with a pair which is not covered.
+fn steps_to_new_pair(from: (Operation, Shape), covered: &BTreeSet<Pair>) -> usize {
+    let (mut seen, mut queue) = (BTreeSet::from([from]), VecDeque::from([(from, 1)]));
+    while let Some(((last, shape), steps)) = queue.pop_front() {
+        for next in shape.successors() {
+            if !covered.contains(&(last, next.0)) {
+                return steps;
+            }
+            if seen.insert(next) {
+                queue.push_back((next, steps + 1));
+            }
+        }
+    }
+    usize::MAX
 }
 
 impl fmt::Display for Operation {

@@ -162,7 +162,7 @@ impl Operator {
         Ok(header.context("an answer has a header")?.member_id)
     }
 
-    fn backup_file(&self) -> PathBuf {
+    pub(super) fn backup_file(&self) -> PathBuf {
         self.folder.join("backup.db")
     }
 
@@ -225,17 +225,9 @@ impl Operator {
             }
             self.cluster.spawn(member)?;
         }
-        let ended = self
-            .cluster
-            .wait_end(odd)
-            .await
-            .context("a member with other data is not refused")?;
+        let refused = ends_with(&mut self.cluster, odd, "began with different data:").await;
+        refused.context("a member with other data is not refused")?;
         let setup = self.cluster.setup(odd);
-        let log = setup.log_tail(3);
-        ensure!(
-            !ended.success() && log.contains("began with different data"),
-            "{ended}: {log}"
-        );
         fs::remove_dir_all(setup.data_dir())?;
         restore(&backup, setup, &[]).await?;
         self.cluster.start_all().await
@@ -295,7 +287,7 @@ impl Operator {
         Ok(())
     }
 
-    async fn restart_after(
+    pub(super) async fn restart_after(
         &mut self,
         member: usize,
         change: impl FnOnce(&Setup) -> Result<()>,
@@ -304,6 +296,25 @@ impl Operator {
         change(self.cluster.setup(member))?;
         self.cluster.restart(member).await
     }
+}
+
+/// Waits until a member ends with an error that has these words.
+pub(super) async fn ends_with(cluster: &mut Cluster, member: usize, words: &str) -> Result<()> {
+    let ended = cluster.wait_end(member).await?;
+    let setup = cluster.setup(member);
+    // The log is still being copied, and other threads may have written to it after the error.
+    let says_why = poll(PATIENCE, async || {
+        let log = setup.log();
+        let (_, last_run) = log.rsplit_once("starting an etcd server")?;
+        let is_reason = |line: &str| line.contains(r#""level":"fatal""#) && line.contains(words);
+        last_run.lines().any(is_reason).then_some(())
+    });
+    ensure!(
+        !ended.success() && says_why.await.is_some(),
+        "{ended}: {}",
+        setup.log_tail(8)
+    );
+    Ok(())
 }
 
 fn overwrite_database(setup: &Setup) -> Result<()> {
@@ -316,7 +327,7 @@ pub(super) fn remove_database(setup: &Setup) -> Result<()> {
 }
 
 /// Runs `ferroctl snapshot restore` for a member that does not run yet.
-async fn restore(backup: &Path, member: &Setup, flags: &[&str]) -> Result<()> {
+pub(super) async fn restore(backup: &Path, member: &Setup, flags: &[&str]) -> Result<()> {
     let mut words = ["ferroctl", "snapshot", "restore"]
         .map(str::to_owned)
         .to_vec();

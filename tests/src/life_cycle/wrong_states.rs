@@ -16,7 +16,7 @@ use ferrod_proto::etcdserverpb::{AlarmType, AuthRoleAddRequest};
 use ferrod_store::{Store, StoredConfState};
 
 use super::Operation::{AddVoter, AuthOn, Backup, Compact, KillAll, RestoreOnOne};
-use super::operator::{Operator, remove_database};
+use super::operator::{Operator, ends_with, remove_database, restore};
 use crate::clock::poll;
 use crate::damage::files::member_dir;
 use crate::harness::{Cluster, PATIENCE, Program, Setup, run_test};
@@ -98,6 +98,31 @@ pub fn a_lost_database_is_not_rebuilt_from_the_log(binary: &Path) -> Result<()> 
     })
 }
 
+/// The database of a restore is put in place of that of a healthy member.
+///
+/// # Errors
+/// If its data replace those of the cluster.
+pub fn a_restored_database_does_not_overrule_the_cluster(binary: &Path) -> Result<()> {
+    run_test(async |folder| {
+        let program = Program::new(binary);
+        let mut other = Operator::begin(&program, &folder.join("other"), 1).await?;
+        other.take_all(&[AuthOn, Backup, Backup, Backup]).await?;
+        let restored = Setup::new(program.clone(), &folder.join("restored"))?;
+        restore(&other.backup_file(), &restored, &[]).await?;
+
+        let mut operator = Operator::begin(&program, &folder.join("own"), 3).await?;
+        let swap = |setup: &Setup| {
+            remove_database(setup)?;
+            Ok(fs::rename(
+                member_dir(&restored).join("db"),
+                member_dir(setup).join("db"),
+            )?)
+        };
+        operator.restart_after(2, swap).await?;
+        operator.write_and_check(0).await
+    })
+}
+
 /// A member has a role that is in no entry, and the same keys as the others. One of three takes the
 /// state of the majority. One of two causes an alarm.
 ///
@@ -142,20 +167,6 @@ async fn ends_before_serving(cluster: &mut Cluster, member: usize, words: &str) 
     ensure!(
         served(cluster) == before,
         "member {member} has served clients"
-    );
-    Ok(())
-}
-
-async fn ends_with(cluster: &mut Cluster, member: usize, words: &str) -> Result<()> {
-    let ended = cluster.wait_end(member).await?;
-    let setup = cluster.setup(member);
-    let says_why = poll(PATIENCE, async || {
-        setup.log_tail(3).contains(words).then_some(())
-    });
-    ensure!(
-        !ended.success() && says_why.await.is_some(),
-        "{ended}: {}",
-        setup.log_tail(3)
     );
     Ok(())
 }

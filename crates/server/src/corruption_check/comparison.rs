@@ -129,38 +129,7 @@ pub(crate) async fn check_before_serving(checker: &CorruptionChecker) -> Result<
     Ok(())
 }
 
-/// Compares the keys of a member that has joined with those of its leader.
-///
-/// # Errors
-/// The message with which the start fails.
-pub(crate) async fn check_against_leader(checker: &CorruptionChecker) -> Result<(), String> {
-    let engine = &checker.engine;
-    let (point, cluster) = (newest(engine), engine.cluster.load());
-    let leader = engine.node.status().soft.leader;
-    let Some(leader) = cluster
-        .members
-        .present
-        .get(&leader.0)
-        .filter(|_| leader != engine.member)
-    else {
-        return Ok(());
-    };
-    let hashes = (
-        checker.hash_of(point, HashKind::Now),
-        checker.request_hash(leader, point, HashKind::Now),
-    );
-    match futures_util::future::join(hashes.0, hashes.1).await {
-        (Ok(Some(own)), Ok(Some(theirs))) if own != theirs => Err(format!(
-            "{} found data inconsistency with peers: at revision {} its hash is {own}, and that of its leader {theirs}; upgrade all \
-             members, and then start this one again",
-            engine.member, point.revision
-        )),
-        // Without a hash, a compaction came in between. Its own hashes will be compared.
-        _ => Ok(()),
-    }
-}
-
-fn newest(engine: &Engine) -> HashPoint {
+pub(super) fn newest(engine: &Engine) -> HashPoint {
     let view = engine.views.load();
     HashPoint {
         revision: view.revision(),

@@ -84,6 +84,24 @@ impl CorruptionChecker {
         }
     }
 
+    /// Stops this member, so that it takes the state of one of the `right` ones. Never returns.
+    pub(super) async fn require_replacement(&self, difference: &str, right: &[MemberId]) {
+        let cluster = self.engine.cluster.load();
+        let right = right
+            .iter()
+            .filter_map(|id| cluster.members.present.get(&id.0));
+        let sources =
+            right.flat_map(|member| member.peer_urls.iter().map(|url| (member.id, url.clone())));
+        let sources = sources.collect();
+        let reason = format!("found data inconsistency with peers: {difference}");
+        let recovery = self.engine.recovery.clone();
+        // This waits for the disk. It fails only if the member is stopping anyway.
+        let _stopping =
+            tokio::task::spawn_blocking(move || recovery.require_replacement(&reason, sources))
+                .await;
+        std::future::pending().await
+    }
+
     /// Verifies that the hash of this member differs from that of the majority, and then requires
     /// recovery.
     ///

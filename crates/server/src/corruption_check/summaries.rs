@@ -28,24 +28,34 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between two comparisons, while one is incomplete or undecided.
 const PAUSE: Duration = Duration::from_millis(500);
 
+/// Time for which members without a summary may still decide a difference. An alarm stays until a
+/// person disarms it, even if the difference heals by itself.
+const UNDECIDED_MAX: Duration = Duration::from_secs(30);
+
+/// The answer of a member about one entry.
+enum SummaryAnswer {
+    Summary(MemberSummary),
+    /// It got a snapshot in place of the entry, or has restarted since.
+    Passed,
+    /// It runs a version that makes no summaries.
+    Older(MemberId),
+}
+
 /// What the members have answered about one entry.
 struct Round {
     index: LogIndex,
     own: MemberSummary,
     others: Vec<MemberSummary>,
-    /// Number of members that will never have a summary at this entry: they got a snapshot, have
-    /// restarted since, or run a version that makes none.
-    without_count: usize,
+    /// The members that run a version without summaries.
+    older: Vec<MemberId>,
+    /// Number of other members that have answered, with a summary or without one.
+    answers_count: usize,
     members_count: usize,
 }
 
 impl Round {
     fn verdict(&self) -> SummaryVerdict {
         compare_summaries(self.own, &self.others, self.members_count)
-    }
-
-    fn answers_count(&self) -> usize {
-        self.others.len() + self.without_count
     }
 
     fn agreeing(&self) -> impl Iterator<Item = MemberId> {
@@ -77,8 +87,8 @@ pub(crate) struct SummaryComparison {
     checker: Arc<CorruptionChecker>,
     /// The entry up to which there is nothing more to ask.
     completed: LogIndex,
-    /// The latest entry for which a difference was reported.
-    reported: LogIndex,
+    /// The latest entry at which a difference was undecided, and since when.
+    undecided: Option<(LogIndex, Duration)>,
 }
 
 impl SummaryComparison {
@@ -86,7 +96,7 @@ impl SummaryComparison {
         SummaryComparison {
             checker,
             completed: LogIndex::ZERO,
-            reported: LogIndex::ZERO,
+            undecided: None,
         }
     }
 
@@ -106,8 +116,16 @@ impl SummaryComparison {
                     members.contains_key(&id.0) && round.agreeing().all(|other| other != *id)
                 });
                 ahead.extend(self.act_on(&round).await);
+                // Only a member that has applied the log from its beginning can lack a backup.
+                if is_new || self.checker.origin == Origin::Empty {
+                    for older in &round.older {
+                        if !ahead.contains(older) && self.checker.differs_from_older(*older).await {
+                            ahead.insert(*older);
+                        }
+                    }
+                }
                 let leads = engine.node.status().soft.role == Role::Leader;
-                if ahead.is_empty() && (!is_new || leads || round.answers_count() > 0) {
+                if ahead.is_empty() && (!is_new || leads || round.answers_count > 0) {
                     return;
                 }
             }
@@ -131,11 +149,11 @@ impl SummaryComparison {
 
     /// Returns the members that may have data which this one lacks. Never returns if it does.
     async fn act_on(&mut self, round: &Round) -> Vec<MemberId> {
-        if round.answers_count() + 1 == round.members_count {
-            self.completed = round.index;
-        }
         match round.verdict() {
             SummaryVerdict::Right => {
+                if round.answers_count + 1 == round.members_count {
+                    self.completed = round.index;
+                }
                 if round.agreeing().count() + 1 > round.members_count / 2 {
                     self.checker
                         .agrees_with_majority
@@ -144,37 +162,38 @@ impl SummaryComparison {
                 Vec::new()
             }
             SummaryVerdict::Wrong { right } => {
-                self.require_replacement(round, &right).await;
-                std::future::pending().await
+                self.checker
+                    .require_replacement(&round.describe(), &right)
+                    .await;
+                right
             }
             SummaryVerdict::Undecided { ahead } => {
-                if std::mem::replace(&mut self.reported, round.index) < round.index {
-                    tracing::error!(
-                        summaries = round.describe(),
-                        "found data inconsistency: members differ, and it is not known which are right; remove the wrong ones"
-                    );
-                    self.checker.raise_alarms(&[MemberId::NONE]).await;
-                }
+                self.report_undecided(round).await;
                 ahead
             }
         }
     }
 
-    async fn require_replacement(&self, round: &Round, right: &[MemberId]) {
-        let engine = &self.checker.engine;
-        let cluster = engine.cluster.load();
-        let right = right
-            .iter()
-            .filter_map(|id| cluster.members.present.get(&id.0));
-        let sources =
-            right.flat_map(|member| member.peer_urls.iter().map(|url| (member.id, url.clone())));
-        let sources = sources.collect();
-        let reason = format!("found data inconsistency with peers: {}", round.describe());
-        let recovery = engine.recovery.clone();
-        // This waits for the disk. It fails only if the member is stopping anyway.
-        let _stopping =
-            tokio::task::spawn_blocking(move || recovery.require_replacement(&reason, sources))
-                .await;
+    /// Logs a difference, and raises an alarm once no further summary can be expected.
+    async fn report_undecided(&mut self, round: &Round) {
+        let now = self.checker.engine.clock.now();
+        let since = match self.undecided {
+            Some((index, since)) if index == round.index => since,
+            _ => {
+                tracing::error!(
+                    summaries = round.describe(),
+                    "found data inconsistency: members differ, and it is not known which are right"
+                );
+                self.undecided = Some((round.index, now));
+                now
+            }
+        };
+        let is_final =
+            round.others.len() + 1 == round.members_count || now >= since + UNDECIDED_MAX;
+        if is_final && self.completed < round.index {
+            self.completed = round.index;
+            self.checker.raise_alarms(&[MemberId::NONE]).await;
+        }
     }
 }
 
@@ -191,34 +210,27 @@ impl CorruptionChecker {
         let connected = cluster.members.present.values().filter(is_connected);
         let answers = connected.map(|member| self.request_summary(member, index));
         let answers = futures_util::future::join_all(answers).await;
-        let answers: Vec<_> = answers.into_iter().flatten().collect();
-        Some(Round {
+        let mut round = Round {
             index,
             own: MemberSummary {
                 member: self.engine.member,
                 summary,
                 origin: self.origin,
             },
-            others: answers.iter().flatten().copied().collect(),
-            without_count: answers.iter().filter(|answer| answer.is_none()).count(),
+            others: Vec::new(),
+            older: Vec::new(),
+            answers_count: 0,
             members_count: cluster.members.present.len(),
-        })
-    }
-
-    /// Returns `None` if the member will never have a summary at this entry.
-    async fn request_summary(
-        &self,
-        member: &Member,
-        index: LogIndex,
-    ) -> Result<Option<MemberSummary>, RequestError> {
-        let response = self.call_for_summary(member, index).await?;
-        Ok(response.and_then(|response| {
-            Some(MemberSummary {
-                member: MemberId(member.id),
-                summary: from_wire(response.summary?),
-                origin: Origin::from_wire(response.origin),
-            })
-        }))
+        };
+        for answer in answers.into_iter().flatten() {
+            round.answers_count += 1;
+            match answer {
+                SummaryAnswer::Summary(other) => round.others.push(other),
+                SummaryAnswer::Older(member) => round.older.push(member),
+                SummaryAnswer::Passed => {}
+            }
+        }
+        Some(round)
     }
 
     /// Whether a member runs a version that makes summaries. An older one gives up its state for the
@@ -227,18 +239,15 @@ impl CorruptionChecker {
     /// # Errors
     /// If it does not answer.
     pub(super) async fn makes_summaries(&self, member: &Member) -> Result<bool, RequestError> {
-        Ok(self
-            .call_for_summary(member, LogIndex::ZERO)
-            .await?
-            .is_some())
+        let answer = self.request_summary(member, LogIndex::ZERO).await?;
+        Ok(!matches!(answer, SummaryAnswer::Older(_)))
     }
 
-    /// Returns `None` if the member does not know the request.
-    async fn call_for_summary(
+    async fn request_summary(
         &self,
         member: &Member,
         index: LogIndex,
-    ) -> Result<Option<SummaryResponse>, RequestError> {
+    ) -> Result<SummaryAnswer, RequestError> {
         let content = peer_request::Content::Summary(SummaryRequest { index: index.0 });
         let timeout = ANSWER_TIMEOUT.max(self.engine.election_timeout);
         let timeouts = RequestTimeouts {
@@ -246,17 +255,22 @@ impl CorruptionChecker {
             response: timeout,
         };
         let (id, client) = (MemberId(member.id), &self.engine.leader_client);
-        match client
+        let response = client
             .call_member(id, &member.peer_urls, content, timeouts)
-            .await
-        {
-            Ok(PeerResponse {
-                content: Some(peer_response::Content::Summary(response)),
-            }) => Ok(Some(response)),
-            Ok(_) => Ok(None),
+            .await;
+        match response.map(|response| response.content) {
+            Ok(Some(peer_response::Content::Summary(SummaryResponse {
+                summary: Some(summary),
+                origin,
+            }))) => Ok(SummaryAnswer::Summary(MemberSummary {
+                member: id,
+                summary: from_wire(summary),
+                origin: Origin::from_wire(origin),
+            })),
+            Ok(_) => Ok(SummaryAnswer::Passed),
             // It takes the request for an empty one.
             Err(RequestError::Peer(refused)) if refused.code == Code::InvalidArgument as i32 => {
-                Ok(None)
+                Ok(SummaryAnswer::Older(id))
             }
             Err(error) => {
                 tracing::debug!("remote-peer-id" = %id, %error, "failed to get the summary of a member");

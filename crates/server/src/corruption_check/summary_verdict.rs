@@ -1,9 +1,9 @@
 //! Decides what the summaries of the members at one entry mean for this member.
 //!
 //! Usually a majority is right. But members that got only the log of a restored cluster lack the
-//! data of its backup, and they may be the majority. So a member that is known to have begun with a
-//! backup is right against any number that are known to have begun empty. And if that is not known,
-//! no member gives up a state that has more changes than the majority's.
+//! data of its backup, and they may be the majority. So a member that began with a backup, and has
+//! more changes, is right against any number that began empty. And no member that may have a
+//! backup's data gives them up for a majority that may lack them.
 
 use ferrod_node::MemberId;
 use ferrod_peer::Origin;
@@ -90,20 +90,29 @@ pub(super) fn compare_summaries(
 }
 
 fn right_group(groups: &[Group], members_count: usize) -> Option<&Group> {
-    let not_empty: Vec<&Group> = groups.iter().filter(|group| !group.began_empty()).collect();
-    match (groups, not_empty.as_slice()) {
-        ([only], _) => return Some(only),
-        (_, [only]) if only.is_restored() => return Some(only),
-        _ => {}
+    let others = |of: &Group| {
+        let summary = of.summary;
+        groups.iter().filter(move |other| other.summary != summary)
+    };
+    // Also true of the only group.
+    let has_what_all_others_lack = |group: &&Group| {
+        others(group).all(|other| {
+            group.is_restored()
+                && other.began_empty()
+                && group.summary.has_more_than(&other.summary)
+        })
+    };
+    if let Some(group) = groups.iter().find(has_what_all_others_lack) {
+        return Some(group);
     }
     let majority = groups
         .iter()
         .find(|group| group.members.len() > members_count / 2)?;
-    let may_lack_data = !majority.is_restored()
-        && not_empty
-            .iter()
-            .any(|group| group.summary.has_more_than(&majority.summary));
-    (!may_lack_data).then_some(majority)
+    let may_know_better = |other: &Group| {
+        other.is_restored()
+            || (!other.began_empty() && other.summary.has_more_than(&majority.summary))
+    };
+    (majority.is_restored() || !others(majority).any(may_know_better)).then_some(majority)
 }
 
 #[cfg(test)]
@@ -169,16 +178,16 @@ mod tests {
             verdicts(&[(9, RESTORED), (2, EMPTY), (2, UNKNOWN)], 3),
             "right from:1 from:1"
         );
-        // Strangers have written at the members without users.
-        assert_eq!(
-            verdicts(&[(3, RESTORED), (8, EMPTY), (8, EMPTY)], 3),
-            "right from:1 from:1"
-        );
     }
 
     /// covers: M-11, D-25
     #[test]
     fn in_doubt_no_member_gives_up_its_state() {
+        // A member that has lost a write also differs from a replay of its log.
+        assert_eq!(
+            verdicts(&[(3, RESTORED), (8, EMPTY), (8, EMPTY)], 3),
+            "?23 ? ?"
+        );
         assert_eq!(
             verdicts(&[(9, UNKNOWN), (2, UNKNOWN), (2, EMPTY)], 3),
             "? ?1 ?1"

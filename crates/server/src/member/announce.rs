@@ -7,6 +7,7 @@ use ferrod_config::version::ETCD_VERSION;
 use ferrod_config::{Config, StartFacts};
 use ferrod_gotext::GoDuration;
 use ferrod_logging::DeferredEvent;
+use ferrod_node::LogIndex;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::membershippb::{Attributes, ClusterMemberAttrSetRequest};
 use ferrod_replica::CompletionQueue;
@@ -14,6 +15,7 @@ use ferrod_replica::CompletionQueue;
 use super::open::texts;
 use crate::engine::Engine;
 
+const SNAPSHOT_POLL: Duration = Duration::from_millis(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Logs the addresses, and warnings about the configuration.
@@ -82,6 +84,10 @@ pub(super) async fn publish(engine: &Arc<Engine>, config: &Config) {
         member_id: engine.member.0,
         member_attributes: Some(attributes.clone()),
     };
+    // A member that joins gets a snapshot. If that contained the entry, it would wait for it in vain.
+    while engine.node.status().applied == LogIndex::ZERO {
+        tokio::time::sleep(SNAPSHOT_POLL).await;
+    }
     let completions = Arc::new(CompletionQueue::default());
     loop {
         let request = Request::ClusterMemberAttrSet(request.clone());

@@ -41,7 +41,9 @@ use super::listeners::Listeners;
 use super::open::{self, Opened, log_options};
 use crate::engine::Engine;
 use crate::error::Error;
-pub(super) use damage::{OpenError, of_backend, of_lost_backend, of_node, of_store};
+pub(super) use damage::{
+    OpenError, of_backend, of_foreign_backend, of_lost_backend, of_node, of_store,
+};
 use local_evidence::has_peers;
 use quarantine::quarantine;
 

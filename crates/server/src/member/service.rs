@@ -170,8 +170,7 @@ async fn come_up(
     let mut summaries = SummaryComparison::new(checker.clone());
     summaries.pass(recovers || !had_data).await;
     if joins {
-        let check = corruption_check::check_against_leader(checker);
-        check.await.map_err(Error::Start)?;
+        checker.check_against_leader().await;
     }
     if had_data && config.gates.is_enabled(Gate::InitialCorruptCheck) {
         let check = corruption_check::check_before_serving(checker);

@@ -16,7 +16,7 @@ use ferrod_recovery::{Contents, StateFile};
 use ferrod_store::{Recipient, Store, Summary};
 
 use crate::error::Error;
-use crate::member::recovery::{OpenError, of_backend, of_lost_backend};
+use crate::member::recovery::{OpenError, of_backend, of_foreign_backend, of_lost_backend};
 
 const FILE: StateFile = StateFile::named("origin");
 
@@ -60,14 +60,14 @@ pub(super) fn check_without_backend(
 /// Returns the origin of this member, and records it if it is new.
 ///
 /// # Errors
-/// Damage if the database is empty although the log began with data.
+/// Damage if the database is empty although the log began with data, or the other way round.
 pub(super) fn settle(
     member_dir: &Path,
     log: &RecoveredLog,
     store: &mut Store,
 ) -> Result<Origin, OpenError> {
-    if log.last() == LogIndex::ZERO {
-        // The member joins or recovers, and gets its state from the leader.
+    if log.last() == LogIndex::ZERO || log.snapshot().is_some() {
+        // The member gets its state from the leader, or has got it.
         forget(member_dir)?;
         return Ok(Origin::Unknown);
     }
@@ -75,13 +75,19 @@ pub(super) fn settle(
     if !log.is_whole() {
         return Ok(recorded);
     }
-    let is_empty = || store.summary().has_same_data(&Summary::of_empty_store());
+    let is_empty = store.summary().has_same_data(&Summary::of_empty_store());
     let origin = match (recorded, store.applied().index) {
-        (Origin::Restored(_), 0) if is_empty() => return Err(of_lost_backend()),
-        (Origin::Restored(_), _) | (Origin::Empty, 1..) => recorded,
-        (_, 0) if is_empty() => Origin::Empty,
-        (_, 0) => Origin::Restored(identify(member_dir, store)?),
+        (Origin::Restored(_), 0) if is_empty => return Err(of_lost_backend()),
+        (Origin::Empty, 0) if !is_empty => return Err(of_foreign_backend()),
+        (Origin::Restored(_), 0) | (Origin::Empty, _) => recorded,
+        (Origin::Unknown, 0) if is_empty => Origin::Empty,
+        (Origin::Unknown, 0) => Origin::Restored(identify(member_dir, store)?),
         (Origin::Unknown, 1..) => by_replay(log, store),
+        // An older release may have run since, and rebuilt the database from the log alone.
+        (Origin::Restored(_), 1..) => match by_replay(log, store) {
+            Origin::Empty => Origin::Empty,
+            Origin::Restored(_) | Origin::Unknown => recorded,
+        },
     };
     if origin != recorded {
         tracing::info!(%origin, "found what the log of this member began with");
@@ -114,15 +120,15 @@ fn identify(member_dir: &Path, store: &mut Store) -> Result<Option<RestoredData>
     let keys = reader.hash_anew(&reader.view(), 0);
     let keys = keys.map_err(|source| of_backend("hash the restored keys", source))?;
     let summary = store.summary();
+    let others = summary.users ^ summary.leases.rotate_left(16) ^ summary.auth_revision as u32;
     Ok(Some(RestoredData {
         revision: summary.revision,
-        fingerprint: u64::from(keys.hash) << 32
-            | u64::from(summary.users ^ summary.leases.rotate_left(16)),
+        fingerprint: u64::from(keys.hash) << 32 | u64::from(others),
     }))
 }
 
-/// For a member that has run without recording its origin: applies its log to an empty store in
-/// memory. If that gives its own state, it began with no data.
+/// Applies the log to an empty store in memory. If that gives the state of this member, it began
+/// with no data.
 fn by_replay(log: &RecoveredLog, store: &Store) -> Origin {
     let applied = LogIndex(store.applied().index);
     match replay(log, applied).filter(|_| applied <= log.last()) {

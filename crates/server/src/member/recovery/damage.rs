@@ -63,9 +63,22 @@ pub(in super::super) fn of_backend(doing: &'static str, error: ferrod_mvcc::Erro
 
 /// The damage if the database is missing or empty, and the log alone may not bring all of it back.
 pub(in super::super) fn of_lost_backend() -> OpenError {
+    unusable_backend(
+        "it is missing or empty, and the log cannot rebuild it, because it may have begun with a restored backup",
+    )
+}
+
+/// The damage if the database of a restore was put beside a log that began with no data.
+pub(in super::super) fn of_foreign_backend() -> OpenError {
+    unusable_backend(
+        "it is a restored backup, and the log began with no data: a restore needs a whole new data directory",
+    )
+}
+
+fn unusable_backend(reason: &'static str) -> OpenError {
     OpenError::Damage(Damage {
         doing: "open the backend",
-        source: "it is missing or empty, and the log cannot rebuild it, because it may have begun with a restored backup".into(),
+        source: reason.into(),
         backend_is_readable: false,
     })
 }
