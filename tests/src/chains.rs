@@ -3,6 +3,8 @@
 //! ferrod must admit none that Go refuses, and find the same common name in those that both admit.
 //! It may refuse more only for the reasons in `differences.rs`, which `docs/tls.md` lists. A seed
 //! decides all about a chain but the random part of its signatures.
+//!
+//! covers: S-14
 
 mod differences;
 mod draft;
