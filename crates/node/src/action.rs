@@ -25,8 +25,8 @@ pub enum Input {
     ForwardsDropped(Vec<u64>),
     /// There is a new connection to this peer. Messages on the old one may be lost.
     Connected(MemberId),
-    /// This peer's connections have closed. If it led, it is forgotten, so that votes are possible
-    /// before its lease ends.
+    /// This peer's connections have closed, and a new one has failed. If it led, it is forgotten,
+    /// so that votes are possible before its lease ends.
     Disconnected(MemberId),
     /// The delay after [`Action::CampaignSoon`] is over.
     CampaignDue,

@@ -13,6 +13,7 @@ mod fetches;
 mod forwarded;
 mod in_flight;
 mod jitter;
+mod liveness;
 mod logger;
 mod mem_log;
 mod proposal_queue;
@@ -39,6 +40,7 @@ use self::apply_queue::ApplyQueue;
 use self::election::{FastElection, PendingCampaign, RemovalNotice};
 use self::forwarded::ForwardedBatches;
 use self::in_flight::InFlight;
+use self::liveness::LastHeard;
 use self::mem_log::MemLog;
 use self::proposal_queue::ProposalQueue;
 use self::reads::Reads;
@@ -88,6 +90,9 @@ pub struct Core {
     installing: Option<LogIndex>,
     pending_campaign: Option<PendingCampaign>,
     fast_election: Option<FastElection>,
+    /// The candidate and the term of the last pre-vote that this member has granted.
+    granted_pre_vote: Option<(MemberId, Term)>,
+    last_heard: LastHeard,
     removal_notice: Option<RemovalNotice>,
     /// Proposals that wait for a leader.
     proposal_queue: ProposalQueue,
@@ -157,6 +162,8 @@ impl Core {
             installing: None,
             pending_campaign: None,
             fast_election: None,
+            granted_pre_vote: None,
+            last_heard: LastHeard::default(),
             removal_notice: None,
             proposal_queue: ProposalQueue::default(),
             waiting_changes: VecDeque::new(),
@@ -239,6 +246,9 @@ impl Core {
         if let Err(refusal) = self.validate(&message) {
             return self.refuse(message, refusal, actions);
         }
+        if self.raft.raft.prs().get(message.from.0).is_some() {
+            self.last_heard.heard(message.from, self.ticks);
+        }
         match &message.body {
             PeerBody::HeartbeatResponse { commit, .. } => {
                 self.removal_notice_answered(message.from, *commit);
@@ -267,6 +277,7 @@ impl Core {
                 let snapshot = snapshot.clone();
                 self.receive_snapshot(message, snapshot, actions);
             }
+            PeerBody::Vote { .. } => self.answer_vote(message),
             PeerBody::TimeoutNow => {
                 let message = convert::raft_message(message);
                 self.pending_campaign =
@@ -369,6 +380,10 @@ impl Core {
     // Results from the state machine.
 
     fn applied_to(&mut self, index: LogIndex) {
+        assert!(
+            index <= self.committed(),
+            "only committed entries are applied"
+        );
         self.installing.take_if(|installing| *installing <= index);
         self.raft.advance_apply_to(index.0);
         self.end_recovery_at(index);

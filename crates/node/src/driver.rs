@@ -13,7 +13,7 @@ mod stalls;
 mod workers;
 mod writer;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,8 +31,8 @@ use crate::events::NodeEvent;
 use crate::status::SharedStatus;
 use crate::{
     Action, Core, DropReason, Error, Input, LogBatch, LogIndex, MemberId, NodeLimits, Observer,
-    PeerBody, PeerMessage, Permit, Proposal, ReadCallback, ReadFailure, ReadId, Role, SoftState,
-    StateMachine, Timing, Transport,
+    PeerBody, PeerMessage, Permit, Proposal, ProposalId, ReadCallback, ReadFailure, ReadId, Role,
+    SoftState, StateMachine, Timing, Transport,
 };
 
 /// Election timeouts that one step of the state machine may take before the leadership is
@@ -62,6 +62,8 @@ pub(crate) struct Driver<S, T> {
     inputs: Vec<Input>,
     actions: Vec<Action>,
     proposals: VecDeque<Proposal>,
+    /// Proposals whose callers have given up since the last step.
+    withdrawn: BTreeSet<ProposalId>,
     reads: BTreeMap<ReadId, ReadCallback>,
     last_read: ReadId,
     permits: Permits,
@@ -99,6 +101,7 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
             inputs: Vec::new(),
             actions: Vec::new(),
             proposals: VecDeque::new(),
+            withdrawn: BTreeSet::new(),
             reads: BTreeMap::new(),
             last_read: ReadId(0),
             permits: Permits::default(),
@@ -131,6 +134,7 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
         self.watch_stalls(now);
         self.start_idle_timer(now);
         self.prepare_stop(now);
+        self.withdraw_proposals();
         self.take_proposals();
         if !self.inputs.is_empty() {
             self.core
@@ -178,6 +182,8 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
                     .dropped(vec![proposal.id], DropReason::Stopped);
             }
             NodeEvent::Propose(proposal) => self.proposals.push_back(proposal),
+            NodeEvent::Withdraw(id) => drop(self.withdrawn.insert(id)),
+            NodeEvent::Reachable(peer) => self.core.reachable(peer, &mut self.actions),
             NodeEvent::Read(callback) => self.add_read(callback),
             // A leader would send entries as fast as they are written, and the stop would never end.
             NodeEvent::Peer(..) if self.stopping && !self.waits_for_successor(now) => {}
@@ -304,6 +310,21 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
         open && self
             .successor_deadline
             .is_some_and(|deadline| now < deadline)
+    }
+
+    /// Takes back proposals wherever they wait. This comes before all inputs of the step, any of
+    /// which may send them.
+    fn withdraw_proposals(&mut self) {
+        if self.withdrawn.is_empty() {
+            return;
+        }
+        let ids = std::mem::take(&mut self.withdrawn);
+        self.proposals
+            .retain(|proposal| !ids.contains(&proposal.id));
+        let forwarded = self.core.withdraw(&ids);
+        if !forwarded.is_empty() {
+            self.transport.withdraw(&forwarded);
+        }
     }
 
     /// Passes the proposals that have arrived during the last sync to the core together, up to a

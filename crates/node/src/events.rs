@@ -10,7 +10,8 @@ use crate::queue::{QueueReceiver, QueueSender};
 use crate::status::SharedStatus;
 use crate::{
     BoxError, DropReason, Error, Input, LogIndex, MemberId, Observer, PeerMessage,
-    ProgressCallback, Proposal, ReadFailure, SnapshotMeta, StateMachine, Status, Transport,
+    ProgressCallback, Proposal, ProposalId, ReadFailure, SnapshotMeta, StateMachine, Status,
+    Transport,
 };
 
 /// Access to a running member from any thread. Cheap to clone.
@@ -48,6 +49,12 @@ impl NodeHandle {
             .map_err(|_| DropReason::Stopped)
     }
 
+    /// Withdraws a proposal whose caller has given up. If it has not left this member yet, it never
+    /// will, and otherwise it is not sent again. Its outcome stays unknown.
+    pub fn withdraw(&self, id: ProposalId) {
+        self.send(NodeEvent::Withdraw(id));
+    }
+
     /// Calls back with the index that must be applied before a linearizable read. If
     /// [`NodeHandle::skips_read_index`] is true, this happens within the call.
     ///
@@ -63,7 +70,7 @@ impl NodeHandle {
         }
     }
 
-    /// Whether linearizable reads need no read index: the member leads, is the only voter, and has
+    /// Whether linearizable reads need no read index: the member leads, is the only member, and has
     /// applied every acknowledged entry. Call this before taking a view of the state.
     #[must_use]
     pub fn skips_read_index(&self) -> bool {
@@ -120,7 +127,14 @@ impl NodeHandle {
         self.input(Input::Connected(peer));
     }
 
-    /// The connections to this peer have closed.
+    /// There is a new connection with this peer that carries no proposals. Heartbeats and reads
+    /// that were lost with the old one are repeated at once.
+    pub fn reachable(&self, peer: MemberId) {
+        self.send(NodeEvent::Reachable(peer));
+    }
+
+    /// This peer seems to be dead: no connection with it is left, and a new one has failed. If it
+    /// led, an election follows. A connection that merely breaks is no reason to call this.
     pub fn disconnected(&self, peer: MemberId) {
         self.input(Input::Disconnected(peer));
     }
@@ -182,6 +196,8 @@ impl NodeHandle {
 /// An event of the node thread.
 pub(crate) enum NodeEvent {
     Propose(Proposal),
+    Withdraw(ProposalId),
+    Reachable(MemberId),
     Read(ReadCallback),
     Peer(Vec<PeerMessage>, Option<Permit>),
     Progress(ProgressCallback),

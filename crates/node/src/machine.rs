@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use crate::{
     AppliedChange, BoxError, CommittedChange, DropReason, Entry, Error, MemberId, PeerMessage,
     ProposalId, Refusal, SnapshotMeta, SoftState, WriteStats,
@@ -58,6 +60,12 @@ pub trait Transport: Send + 'static {
     /// Sends messages without blocking. It may drop some, and then reports
     /// [`NodeHandle::unreachable`](crate::NodeHandle::unreachable).
     fn send(&mut self, messages: Vec<PeerMessage>);
+
+    /// Removes these payloads from the messages with [`PeerBody::Propose`](crate::PeerBody::Propose)
+    /// that still wait to be sent, because their proposers have given up.
+    fn withdraw(&mut self, payloads: &[Bytes]) {
+        let _ = payloads;
+    }
 
     /// Prepares a snapshot for a member that lags too far, on another thread. Must call
     /// [`NodeHandle::snapshot_prepared`](crate::NodeHandle::snapshot_prepared) when it can be sent.

@@ -4,12 +4,16 @@ use bytes::Bytes;
 use raft::StateRole;
 use raft::eraftpb;
 
-use super::{Core, jitter};
+use super::liveness::Liveness;
+use super::{Core, convert, jitter};
 use crate::{Action, LogIndex, MemberId, NodeConfig, PeerBody, PeerMessage, Term};
 
 /// An election that must wait until it is safe.
 pub(super) enum PendingCampaign {
     Campaign,
+    /// In place of a leader that seems to be dead. It begins with pre-votes whatever the
+    /// configuration says, so that one member's mistake deposes nobody.
+    Fast,
     /// The leader has transferred its role to this member; ticks since then. If this member does
     /// not campaign, the leader continues.
     TakeOver(eraftpb::Message, u32),
@@ -128,7 +132,9 @@ impl Core {
         let led = raft.leader_id != raft::INVALID_ID;
         match &self.pending_campaign {
             Some(_) if self.is_recovering() => self.pending_campaign = None,
-            Some(PendingCampaign::Campaign) if led => self.pending_campaign = None,
+            Some(PendingCampaign::Campaign | PendingCampaign::Fast) if led => {
+                self.pending_campaign = None
+            }
             Some(PendingCampaign::TakeOver(message, ticks))
                 if message.term < raft.term || *ticks >= self.config.election_ticks =>
             {
@@ -138,6 +144,7 @@ impl Core {
                 self.campaigns += 1;
                 let result = match self.pending_campaign.take() {
                     Some(PendingCampaign::TakeOver(message, _)) => self.raft.step(message),
+                    Some(PendingCampaign::Fast) => self.campaign_with_pre_votes(),
                     _ => self.raft.campaign(),
                 };
                 self.log_error(result);
@@ -147,10 +154,51 @@ impl Core {
         }
     }
 
-    /// Forgets the leader if it is this peer, and plans a campaign. Members do not vote while they
-    /// still know a leader, so this does not disturb members that still receive its messages.
-    pub(super) fn disconnected(&mut self, peer: MemberId, actions: &mut Vec<Action>) {
+    fn campaign_with_pre_votes(&mut self) -> raft::Result<()> {
+        let configured = std::mem::replace(&mut self.raft.raft.pre_vote, true);
+        let result = self.raft.campaign();
+        self.raft.raft.pre_vote = configured;
+        result
+    }
+
+    /// Answers a request for a vote or a pre-vote.
+    ///
+    /// raft-rs ignores both while it knows a leader, and may have heard from one since it granted
+    /// the pre-vote. But the candidate has raised its term by now, which deposes that leader.
+    /// Without the vote, nobody would lead until an election timeout has passed.
+    pub(super) fn answer_vote(&mut self, request: PeerMessage) {
+        let candidacy = (request.from, request.term);
+        let is_pre_vote = matches!(request.body, PeerBody::Vote { pre: true, .. });
         let raft = &mut self.raft.raft;
+        if !is_pre_vote
+            && self.granted_pre_vote == Some(candidacy)
+            && raft.state == StateRole::Follower
+            && raft.term < request.term.0
+        {
+            raft.become_follower(raft.term, raft::INVALID_ID);
+        }
+        let earlier = raft.msgs.len();
+        let request = convert::raft_message(request).expect("a vote is a message of raft-rs");
+        let result = self.raft.step(request);
+        self.log_error(result);
+        let grants = |answer: &eraftpb::Message| {
+            answer.msg_type == eraftpb::MessageType::MsgRequestPreVoteResponse && !answer.reject
+        };
+        if self.raft.raft.msgs[earlier..].iter().any(grants) {
+            self.granted_pre_vote = Some(candidacy);
+        }
+    }
+
+    /// Takes this peer for dead. If it is the leader, forgets it and plans a campaign. Members do
+    /// not vote while they still know a leader, so this does not disturb members that still receive
+    /// its messages.
+    pub(super) fn disconnected(&mut self, peer: MemberId, actions: &mut Vec<Action>) {
+        self.last_heard.forget(peer);
+        let raft = &mut self.raft.raft;
+        // No proposal is accepted during a transfer.
+        if raft.lead_transferee == Some(peer.0) {
+            raft.abort_leader_transfer();
+        }
         if raft.state == StateRole::Follower && raft.leader_id == peer.0 {
             raft.become_follower(raft.term, raft::INVALID_ID);
             let first = FastElection {
@@ -188,7 +236,7 @@ impl Core {
             candidacy,
         };
         if !is_open {
-            self.pending_campaign = Some(PendingCampaign::Campaign);
+            self.pending_campaign = Some(PendingCampaign::Fast);
         }
         let (seed, member) = (self.config.seed, self.config.member.0);
         let permille = jitter::next_campaign_delay(seed, member, next.term, next.tries);
@@ -221,17 +269,17 @@ impl Core {
         }
     }
 
-    /// Considers the other voters that were active recently.
+    /// Considers the other voters that were active recently, and prefers those that still answer.
     fn voter_with_longest_log(&self) -> Option<MemberId> {
         let is_other = |member: &MemberId| *member != self.config.member;
         let others = self.conf_state.voters.iter().copied().filter(is_other);
-        let progress = others.filter_map(|member| {
+        let candidates = others.filter_map(|member| {
             let progress = self.raft.raft.prs().get(member.0)?;
-            let is_active = progress.recent_active;
-            is_active.then_some((progress.matched, member))
+            let liveness = self.liveness(member);
+            let is_active = progress.recent_active && liveness != Liveness::Dead;
+            is_active.then_some((liveness, progress.matched, member))
         });
-        let longest = progress.max_by_key(|(matched, _)| *matched);
-        longest.map(|(_, member)| member)
+        candidates.max().map(|(.., member)| member)
     }
 
     /// Steps down without a successor.
@@ -270,7 +318,7 @@ impl Core {
         let heir = others
             .iter()
             .filter(votes)
-            .max_by_key(|(_, matched)| *matched);
+            .max_by_key(|(id, matched)| (self.liveness(MemberId(*id)), *matched));
         messages.extend(heir.map(|(id, _)| message(*id, PeerBody::TimeoutNow)));
         if !messages.is_empty() {
             actions.push(Action::Send(messages.clone()));

@@ -19,9 +19,9 @@
 //!
 //! Within a term, messages to the leader can get lost with their connection. On a new connection
 //! all open proposals are sent again under their old numbers, and the leader accepts each number
-//! once (`forwarded.rs`).
+//! once (`forwarded.rs`). A proposal whose proposer has given up is left out.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 
@@ -126,6 +126,17 @@ impl InFlight {
         self.take_sent(is_dropped)
     }
 
+    /// Forgets these proposals if they were sent, and returns their payloads.
+    pub(super) fn withdraw(&mut self, ids: &BTreeSet<ProposalId>) -> Vec<Bytes> {
+        let mut payloads = Vec::new();
+        self.sent.retain(|payload, sent| {
+            let is_withdrawn = ids.contains(&sent.id);
+            payloads.extend(is_withdrawn.then(|| payload.clone()));
+            !is_withdrawn
+        });
+        payloads
+    }
+
     /// Notes committed entries, in the order of the log. Returns the proposals that are lost now.
     pub(super) fn committed(&mut self, entries: &[Entry]) -> Vec<ProposalId> {
         let mut lost = Vec::new();
@@ -168,8 +179,8 @@ impl InFlight {
     }
 
     /// Forgets payloads that were sent `ticks_max` ticks before `tick`. Their proposers have given
-    /// up, and a leader that has refused them may lead for years. Membership changes have no
-    /// deadline, and there are few of them.
+    /// up, and a leader that has refused them may lead for years. Membership changes may have no
+    /// deadline, so they stay until they are withdrawn.
     pub(super) fn expire(&mut self, tick: u64, ticks_max: u32) {
         let is_awaited = |sent: &Sent| {
             sent.kind == EntryKind::ConfChange || tick - sent.tick < u64::from(ticks_max)

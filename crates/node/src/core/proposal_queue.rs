@@ -4,9 +4,9 @@
 //! The queue is limited in bytes and in time. If a proposal waits too long, it is dropped, and is
 //! certainly in no log.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
-use crate::Proposal;
+use crate::{Proposal, ProposalId};
 
 /// Memory that a proposal takes in addition to its payload.
 const PROPOSAL_OVERHEAD_BYTES: u64 = 128;
@@ -68,6 +68,13 @@ impl ProposalQueue {
         taken
     }
 
+    /// Removes these proposals.
+    pub(super) fn withdraw(&mut self, ids: &BTreeSet<ProposalId>) {
+        self.queue
+            .retain(|(proposal, _)| !ids.contains(&proposal.id));
+        self.bytes = self.queue.iter().map(|(proposal, _)| cost(proposal)).sum();
+    }
+
     fn pop(&mut self) -> Option<Proposal> {
         let (proposal, _) = self.queue.pop_front()?;
         self.bytes -= cost(&proposal);
@@ -82,7 +89,6 @@ fn cost(proposal: &Proposal) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ProposalId;
 
     fn proposals(ids: std::ops::Range<u64>) -> Vec<Proposal> {
         let proposal = |id| Proposal::normal(ProposalId(id), vec![0; 72].into());

@@ -1,5 +1,8 @@
 //! Proposals: append, forward to the leader, or reject.
 
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
 use ferrod_env::{Mutant, mutated};
 use raft::eraftpb::{self, MessageType};
 
@@ -67,6 +70,16 @@ impl Core {
     pub(super) fn tick_waiting(&mut self, actions: &mut Vec<Action>) {
         let expired = self.proposal_queue.tick(self.config.proposal_wait_ticks);
         drop_all(&expired, DropReason::NoLeader, actions);
+    }
+
+    /// Withdraws proposals whose callers have given up, so that they cannot overwrite what these
+    /// did next. Those that wait here are dropped, and forwarded ones are not sent again. Returns
+    /// the payloads of the latter, which may still wait in the transport.
+    pub fn withdraw(&mut self, ids: &BTreeSet<ProposalId>) -> Vec<Bytes> {
+        self.proposal_queue.withdraw(ids);
+        self.waiting_changes
+            .retain(|change| !ids.contains(&change.id));
+        self.in_flight.withdraw(ids)
     }
 
     pub(super) fn drop_waiting(&mut self, actions: &mut Vec<Action>) {
@@ -175,6 +188,7 @@ impl Core {
     /// lost with the old connection, so they are sent again.
     pub(super) fn connected(&mut self, peer: MemberId, actions: &mut Vec<Action>) {
         self.repeated_appends.forget(peer);
+        self.repeat_urgent(peer);
         let term = Term(self.raft.raft.term);
         let batches = self.in_flight.sent_to(peer, term).into_iter();
         let messages: Vec<_> = batches.map(|batch| self.message_of(peer, batch)).collect();

@@ -48,18 +48,19 @@ impl Core {
     }
 
     /// Whether every acknowledged entry is applied here, so that linearizable reads need no read
-    /// index: the member leads, is the only voter, and has applied an entry of its term. Before
+    /// index: the member leads, is the only member, and has applied an entry of its term. Before
     /// that, entries that were acknowledged before a restart may not be applied yet.
     ///
-    /// With other voters this is never true, because they acknowledge an entry as soon as they have
-    /// applied it themselves. That includes a member that is about to become a voter, which may
-    /// already count as one elsewhere, and one that was a voter until recently.
+    /// With other members this is never true, because they acknowledge or show an entry as soon as
+    /// they have applied it themselves. That includes learners, a member that is about to be added,
+    /// and one that was a member until recently.
     #[must_use]
     pub fn skips_read_index(&self) -> bool {
         let raft = &self.raft.raft;
         let shares = (raft.has_pending_conf() || self.applied() < self.log_end_at_conf_change)
             && !mutated(Mutant::ReadWithoutQuorum);
-        self.leads() && self.is_sole_voter() && raft.apply_to_current_term() && !shares
+        let is_alone = self.is_sole_voter() && self.conf_state.learners.is_empty();
+        self.leads() && is_alone && raft.apply_to_current_term() && !shares
     }
 
     /// Replication progress of each member; `None` if this member does not lead.

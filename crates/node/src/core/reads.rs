@@ -71,7 +71,12 @@ impl Reads {
         if round.ticks < self.retry_ticks {
             return None;
         }
-        round.ticks = 0;
+        self.repeat()
+    }
+
+    /// Returns a new context for the current request, if there is one.
+    pub(super) fn repeat(&mut self) -> Option<Bytes> {
+        self.round.as_mut()?.ticks = 0;
         Some(self.next_context())
     }
 

@@ -144,6 +144,11 @@ impl<S: StateMachine> Applier<S> {
             }
             ApplyJob::Change(change) => {
                 let index = change.committed.index;
+                assert_eq!(
+                    index,
+                    self.status.applied().next(),
+                    "a change is applied in its place"
+                );
                 fail::fail_point!("beforeApplyOneConfChange");
                 self.machine
                     .apply_change(change)
@@ -153,6 +158,10 @@ impl<S: StateMachine> Applier<S> {
                 Ok(Some(Input::Applied(index)))
             }
             ApplyJob::Install(snapshot) => {
+                assert!(
+                    snapshot.index > self.status.applied(),
+                    "a snapshot takes nothing back"
+                );
                 let installed = self.machine.install(&snapshot);
                 installed.map_err(Error::StateMachine)?;
                 self.status.set_applied(snapshot.index);
@@ -181,6 +190,11 @@ impl<S: StateMachine> Applier<S> {
 
     fn apply_step(&mut self, entries: Vec<Entry>) -> Result<LogIndex, Error> {
         let last = entries.last().expect("a job has entries").index;
+        let expected = self.status.applied().0 + 1..=last.0;
+        assert!(
+            entries.iter().map(|entry| entry.index.0).eq(expected),
+            "entries are applied once each, without gaps"
+        );
         self.machine.apply(entries).map_err(Error::StateMachine)?;
         self.status.set_applied(last);
         Ok(last)

@@ -270,7 +270,7 @@ impl Rig {
         actions
     }
 
-    fn carry_out(&mut self, id: u64, action: &Action) {
+    pub(super) fn carry_out(&mut self, id: u64, action: &Action) {
         let member = self.members.get_mut(&id).unwrap();
         match action.clone() {
             Action::RoleChanged(SoftState {
@@ -441,6 +441,10 @@ impl Rig {
 impl Member {
     pub(super) fn core(&self) -> &Core {
         self.core.as_ref().unwrap()
+    }
+
+    pub(super) fn core_mut(&mut self) -> &mut Core {
+        self.core.as_mut().unwrap()
     }
 
     fn install(&mut self, state: &SnapshotMeta) {

@@ -139,6 +139,22 @@ fn execute(rig: &mut Rig, command: &str) -> Vec<String> {
             let peer = MemberId(numbers[1]);
             return show(id, &rig.input(id, Input::Connected(peer)));
         }
+        // reachable MEMBER PEER: the same for a connection without proposals.
+        "reachable" => {
+            let mut actions = Vec::new();
+            let core = rig.member(id).core_mut();
+            core.reachable(MemberId(numbers[1]), &mut actions);
+            actions.iter().for_each(|action| rig.carry_out(id, action));
+            return show(id, &actions);
+        }
+        // withdraw MEMBER PROPOSAL: by its place in the command that proposed it.
+        "withdraw" => {
+            let ids = [ProposalId(numbers[1])].into();
+            let forwarded = rig.member(id).core_mut().withdraw(&ids);
+            return vec![format!("  {id}: take back {forwarded:?}")];
+        }
+        // no-pre-vote MEMBER: as if it was configured so.
+        "no-pre-vote" => rig.member(id).core_mut().raft.raft.pre_vote = false,
         "due" => return show(id, &rig.input(id, Input::CampaignDue)),
         "step-down" => return show(id, &rig.input(id, Input::StepDown)),
         // transfer MEMBER [TO]: without TO, the leader chooses the voter with the longest log.

@@ -168,7 +168,7 @@ fn the_only_voter_needs_a_read_index_while_another_member_may_have_answered() {
         let running = cluster.sites[&only].running.as_ref().unwrap();
         running.handle().skips_read_index()
     };
-    assert!(alone(&cluster));
+    assert!(!alone(&cluster), "a learner shows what it has applied");
 
     cluster.site(only).lags = true;
     cluster.propose_change(ConfChangeKind::AddVoter, other);
