@@ -170,15 +170,31 @@ impl DurableLog {
         options: WalOptions,
         identity: Option<Identity>,
     ) -> Result<(DurableLog, OpenedLog), Error> {
-        let (wal, recovery) = Wal::open(disk.clone(), dir, options, identity)?;
+        DurableLog::open_checked(disk, dir, options, identity, |_| true)
+    }
+
+    /// As [`DurableLog::open`], and asks `is_known` about each entry before anything is written.
+    ///
+    /// # Errors
+    /// Also one for which [`Error::is_from_newer_version`] is true, if an entry is not known.
+    pub fn open_checked(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        options: WalOptions,
+        identity: Option<Identity>,
+        is_known: impl Fn(&Entry) -> bool,
+    ) -> Result<(DurableLog, OpenedLog), Error> {
         let mut recovered = RecoveredLog::default();
         let mut tops = VecDeque::new();
-        for record in recovery.records {
-            let segment = record.segment;
-            if let Some(index) = record::replay(record, &mut recovered)? {
-                raise_top(&mut tops, segment, index);
+        let (wal, recovery) = Wal::open_checked(disk.clone(), dir, options, identity, |records| {
+            for record in records {
+                if let Some(index) = record::replay(record.clone(), &mut recovered)? {
+                    raise_top(&mut tops, record.segment, index);
+                }
             }
-        }
+            let unknown = recovered.entries().iter().find(|entry| !is_known(entry));
+            unknown.map_or(Ok(()), |entry| Err(record::unknown_entry(entry)))
+        })?;
         let hard_state = recovered.hard_state();
         let log = DurableLog {
             wal,
@@ -236,11 +252,26 @@ impl DurableLog {
                 record::push_snapshot(&mut self.buffer, snapshot);
                 top = top.max(Some(snapshot.index));
             }
+            // The next start would take either for damage, when it is too late to find the cause.
+            assert!(
+                batch.entries.is_sorted_by(
+                    |one, next| one.index.next() == next.index && one.term <= next.term
+                ),
+                "entries have no gaps, and their terms never fall"
+            );
+            assert!(
+                batch
+                    .entries
+                    .first()
+                    .is_none_or(|first| first.index > hard_state.commit),
+                "a committed entry is never replaced"
+            );
             for entry in &batch.entries {
                 record::push_entry(&mut self.buffer, entry);
                 top = top.max(Some(entry.index));
             }
             if let Some(mut state) = batch.hard_state {
+                assert!(state.term >= hard_state.term, "the term never falls");
                 if mutated(Mutant::VoteNotPersisted) {
                     state.vote = MemberId::NONE;
                 }

@@ -2,6 +2,10 @@
 
 use crate::{LogIndex, Term};
 
+// The reasons of an `Error::Record` that is no damage.
+pub(crate) const UNKNOWN_KIND: &str = "unknown kind; a newer version of ferrod wrote this";
+pub(crate) const UNKNOWN_ENTRY: &str = "unknown entry; a newer version of ferrod wrote this";
+
 /// Why a log could not be opened, read or extended.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -82,6 +86,18 @@ pub enum Error {
 }
 
 impl Error {
+    /// Returns whether the log is whole, and only a newer version can read it.
+    #[must_use]
+    pub fn is_from_newer_version(&self) -> bool {
+        match self {
+            Error::Record { reason, .. } => [UNKNOWN_KIND, UNKNOWN_ENTRY].contains(reason),
+            Error::Wal(ferrod_wal::Error::Version {
+                found, supported, ..
+            }) => found > supported,
+            _ => false,
+        }
+    }
+
     /// Returns whether the disk is full. Then nothing was written, and the same call may be tried
     /// again.
     #[must_use]

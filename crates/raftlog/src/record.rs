@@ -16,6 +16,7 @@
 use bytes::Bytes;
 use ferrod_wal::{Batch, Record};
 
+use crate::error::{UNKNOWN_ENTRY, UNKNOWN_KIND};
 use crate::{
     ConfState, Entry, EntryKind, Error, HardState, LogIndex, MemberId, RecoveredLog, SnapshotMeta,
     Term,
@@ -28,15 +29,26 @@ const SNAPSHOT: u8 = 4;
 
 /// Adds an entry.
 pub(crate) fn push_entry(batch: &mut Batch, entry: &Entry) {
-    let kind = match entry.kind {
-        EntryKind::Normal => NORMAL,
-        EntryKind::ConfChange => CONF_CHANGE,
-    };
-    batch.push_with(kind, |out| {
+    batch.push_with(kind_of(entry), |out| {
         out.extend_from_slice(&entry.index.0.to_le_bytes());
         out.extend_from_slice(&entry.term.0.to_le_bytes());
         out.extend_from_slice(&entry.payload);
     });
+}
+
+fn kind_of(entry: &Entry) -> u8 {
+    match entry.kind {
+        EntryKind::Normal => NORMAL,
+        EntryKind::ConfChange => CONF_CHANGE,
+    }
+}
+
+/// The error for an entry whose payload this version does not know.
+pub(crate) fn unknown_entry(entry: &Entry) -> Error {
+    Error::Record {
+        kind: kind_of(entry),
+        reason: UNKNOWN_ENTRY,
+    }
 }
 
 /// Adds a hard state.
@@ -86,7 +98,7 @@ pub(crate) fn replay(record: Record, log: &mut RecoveredLog) -> Result<Option<Lo
             log.push_snapshot(snapshot)?;
             Ok(Some(index))
         }
-        _ => Err(wrong("unknown kind")),
+        _ => Err(wrong(UNKNOWN_KIND)),
     }
 }
 

@@ -172,6 +172,11 @@ impl Wal {
         let kept = if self.left.is_some() { 2 } else { 1 };
         let count = below.min(self.segments.len().saturating_sub(kept));
         let purged: Vec<_> = self.segments.drain(..count).collect();
+        assert_eq!(
+            self.segments.back(),
+            Some(&self.current.seq),
+            "the current segment stays"
+        );
         if !purged.is_empty() {
             self.next.submit(FileTask::Dispose(purged));
         }
@@ -229,6 +234,10 @@ impl Wal {
     }
 
     fn write(&mut self, batch: &mut Batch) -> Result<(), Error> {
+        assert!(
+            self.tail.synced <= self.tail.batch,
+            "only what was written is synced"
+        );
         let records = u32::try_from(batch.records()).expect("a batch counts in u32");
         let bytes = batch.as_mut_bytes();
         let body_len = bytes.len() - BATCH_HEADER_BYTES;

@@ -11,7 +11,7 @@ use crate::format::SegmentHeader;
 use crate::recover::{Scan, segments};
 use crate::segment::Segment;
 use crate::segment_files::{FileWorker, NextSegment, SegmentFiles};
-use crate::{Batch, Error, Identity, SegmentSeq, WalOptions, WalRecovery, create, repair};
+use crate::{Batch, Error, Identity, Record, SegmentSeq, WalOptions, WalRecovery, create, repair};
 
 impl Wal {
     /// Creates a log whose first segment begins with the records that `preamble` adds. They are
@@ -78,6 +78,32 @@ impl Wal {
         identity: Option<Identity>,
     ) -> Result<(Self, WalRecovery), Error> {
         let scan = Scan::of_dir(&*disk, dir, identity)?;
+        Self::open_scanned(disk, dir, options, scan)
+    }
+
+    /// As [`Wal::open`], and first passes the records to `check`. If that refuses them, nothing is
+    /// written either.
+    ///
+    /// # Errors
+    /// Those of [`Wal::open`] and of `check`.
+    pub fn open_checked<E: From<Error>>(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        options: WalOptions,
+        identity: Option<Identity>,
+        check: impl FnOnce(&[Record]) -> Result<(), E>,
+    ) -> Result<(Self, WalRecovery), E> {
+        let scan = Scan::of_dir(&*disk, dir, identity)?;
+        check(&scan.records)?;
+        Ok(Self::open_scanned(disk, dir, options, scan)?)
+    }
+
+    fn open_scanned(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        options: WalOptions,
+        scan: Scan,
+    ) -> Result<(Self, WalRecovery), Error> {
         let mut files = SegmentFiles::new(disk.clone(), dir, &options);
         let current = repair::repair(&*disk, dir, &scan, &mut files, options.no_fsync)?;
         let tail = Tail {

@@ -41,6 +41,11 @@ impl Wal {
         };
         let mut next = Segment::start(next, &header)?;
         std::mem::swap(&mut self.current, &mut next);
+        let follows = self
+            .segments
+            .back()
+            .is_none_or(|last| last.next() == self.current.seq);
+        assert!(follows, "segments are numbered without gaps");
         self.segments.push_back(self.current.seq);
         let mut left = next;
         let marker = left.marker(self.tail.batch, self.tail.chain, true);
