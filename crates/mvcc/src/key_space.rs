@@ -268,7 +268,16 @@ impl KeySpace {
             });
         }
         let view = Arc::new(self.view());
-        self.channel.shared.current.store(view.clone());
+        let before = self.channel.shared.current.swap(view.clone());
+        assert!(
+            view.revision() >= before.revision() && view.compacted() >= before.compacted(),
+            "revisions and compactions are never taken back"
+        );
+        assert!(
+            view.compacted() <= view.revision(),
+            "only the past is compacted"
+        );
+        drop(before);
         if let Some(span) = self.compactor.take_new() {
             self.channel.shared.announce_compaction(&view, span);
         }

@@ -71,6 +71,7 @@ pub use flusher::{FlushProgress, Flusher, Wake};
 pub use import::Import;
 pub use key_range::KeyRange;
 pub use key_space::{Attachment, KeySpace, KeySpaceOptions};
+pub use meta::LEVEL_KEY;
 pub use query::{RangeQuery, RangeResult, RowRef, SortOrder, SortTarget};
 pub use reader::{Budget, ChangeRef, HashKv, Reader};
 pub use revision::{RecordKey, Revision};

@@ -16,6 +16,9 @@ pub(crate) const SCHEDULED_COMPACTION: &[u8] = b"scheduledCompactRev";
 pub(crate) const FINISHED_COMPACTION: &[u8] = b"finishedCompactRev";
 /// The storage version, which others write. Digests do not include it.
 pub(crate) const STORAGE_VERSION: &[u8] = b"storageVersion";
+/// The key in bucket `meta` of the level of the cluster, which others write. etcd has no such row,
+/// so digests and backups do not include it.
+pub const LEVEL_KEY: &[u8] = b"ferrodLevel";
 
 /// The content of bucket `meta` at the start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

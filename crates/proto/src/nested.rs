@@ -8,7 +8,7 @@ use std::fmt;
 
 use bytes::{Buf, Bytes};
 use prost::Message;
-use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint};
+use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
 use crate::etcdserverpb::{
     InternalRaftRequest, RequestOp, TxnRequest, internal_raft_request, request_op,
@@ -76,6 +76,28 @@ pub fn decode_entry(bytes: Bytes) -> Result<InternalRaftRequest, DecodeError> {
         }
     })?;
     Ok(entry)
+}
+
+/// Returns whether the payload of a log entry has a field for a request that this version does not
+/// know. Decodes no request, so it is cheap. An invalid payload has none.
+pub fn has_unknown_request(mut bytes: &[u8]) -> bool {
+    const ID: u32 = 1;
+    const HEADER: u32 = 100;
+    let context = DecodeContext::default;
+    let is_request = |tag| {
+        let (mut entry, mut empty) = (InternalRaftRequest::default(), &[0_u8][..]);
+        let merged = entry.merge_field(tag, WireType::LengthDelimited, &mut empty, context());
+        merged.is_ok() && entry.request.is_some()
+    };
+    while let Ok((tag, wire_type)) = decode_key(&mut bytes) {
+        if skip_field(wire_type, tag, &mut bytes, context()).is_err() {
+            return false;
+        }
+        if ![ID, HEADER].contains(&tag) && !is_request(tag) {
+            return true;
+        }
+    }
+    false
 }
 
 fn merge_txn(txn: &mut TxnRequest, bytes: Bytes, depth_left: usize) -> Result<(), DecodeError> {

@@ -60,6 +60,9 @@ impl Backup {
     /// [`Error::Storage`] if the export fails; [`Error::Thread`].
     pub fn new(mut export: Export) -> Result<Backup, Error> {
         let mut small_rows = export.head().small_rows.clone();
+        // Every release restores a backup, and the new cluster finds its own level.
+        small_rows
+            .retain(|(bucket, key, _)| *bucket != Bucket::Meta || key != ferrod_mvcc::LEVEL_KEY);
         let storage_version = add_storage_version(&mut small_rows);
         let plan = plan(&mut export, &small_rows)?;
         export.seek(None);

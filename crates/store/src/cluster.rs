@@ -1,11 +1,12 @@
 //! Replicated state of the cluster: members, alarms, users and cluster version.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use arc_swap::ArcSwap;
 use ferrod_auth::AuthState;
 
-use crate::{Alarms, Members};
+use crate::{Alarms, Level, Members};
 
 /// The state of the cluster at one applied index.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -27,6 +28,8 @@ pub struct Cluster {
 #[derive(Debug, Clone, Default)]
 pub struct ClusterView {
     current: Arc<ArcSwap<Cluster>>,
+    /// The level; 0 before the first one is published.
+    level: Arc<AtomicU32>,
 }
 
 impl ClusterView {
@@ -47,7 +50,13 @@ impl ClusterView {
         (auth.is_enabled(), auth.revision())
     }
 
-    pub(crate) fn publish(&self, cluster: Cluster) {
+    /// The last published level of the cluster.
+    pub fn level(&self) -> Level {
+        Level(self.level.load(Ordering::Acquire)).max(Level::FIRST)
+    }
+
+    pub(crate) fn publish(&self, cluster: Cluster, level: Level) {
+        self.level.store(level.0, Ordering::Release);
         self.current.store(Arc::new(cluster));
     }
 }

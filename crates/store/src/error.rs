@@ -27,6 +27,23 @@ pub enum Error {
     },
 }
 
+/// The reason of an [`Error::Malformed`] that is no damage.
+const NEWER_VERSION: &str = "a newer version of ferrod wrote this";
+
+impl Error {
+    pub(crate) fn from_newer_version(what: String) -> Error {
+        let reason = NEWER_VERSION.to_owned();
+        Error::Malformed { what, reason }
+    }
+
+    /// Whether the data are whole, and only a newer version can read them. The member must stop, and
+    /// leave them as they are.
+    #[must_use]
+    pub fn is_from_newer_version(&self) -> bool {
+        matches!(self, Error::Malformed { reason, .. } if reason == NEWER_VERSION)
+    }
+}
+
 impl From<ferrod_auth::Error> for Error {
     fn from(error: ferrod_auth::Error) -> Error {
         api_error(error).into()

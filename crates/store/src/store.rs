@@ -18,14 +18,14 @@ use ferrod_mvcc::backend::{Backend, Bucket};
 use ferrod_mvcc::{EntryId, Flusher, KeySpace, KeySpaceOptions, View};
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{AlarmType, internal_raft_request::Request};
-use ferrod_proto::nested::decode_entry;
+use ferrod_proto::nested::{decode_entry, has_unknown_request};
 use parking_lot::RwLock;
 
 pub use membership::{MemberChange, StoredConfState};
 pub use summary::Summary;
 
 use crate::recover::{self, Attachments};
-use crate::{Answer, ApplyResult, Cluster, ClusterView, Error, Recipient, authorize, quota};
+use crate::{Answer, ApplyResult, Cluster, ClusterView, Error, Level, Recipient, authorize, quota};
 
 /// The leases. Any thread may read them, only the store changes them.
 pub type SharedLeases = Arc<RwLock<Leases>>;
@@ -59,8 +59,9 @@ pub struct Store {
     keyspace: KeySpace,
     leases: SharedLeases,
     cluster: Cluster,
+    level: Level,
     published: ClusterView,
-    /// Whether `cluster` has changed since it was last published.
+    /// Whether `cluster` or `level` has changed since it was last published.
     cluster_changed: bool,
 }
 
@@ -68,11 +69,14 @@ impl Store {
     /// Opens the store in a backend. Entries after [`Store::applied`] must be applied again.
     ///
     /// # Errors
-    /// [`Error::Malformed`] or [`Error::Storage`] if a row is damaged.
+    /// [`Error::Malformed`] or [`Error::Storage`] if a row is damaged, or the level of the cluster
+    /// is not supported.
     pub fn open(
         backend: Arc<dyn Backend>,
         options: KeySpaceOptions,
     ) -> Result<(Store, Flusher), Error> {
+        // This comes first, because all other rows may have a new format.
+        let level = Level::stored(&*backend.read_txn().map_err(Error::Storage)?)?;
         let mut attachments = Attachments::default();
         let mut visit = |found: ferrod_mvcc::Attachment<'_>| attachments.visit(found);
         let opened = KeySpace::open(backend.clone(), options, &mut visit);
@@ -81,12 +85,13 @@ impl Store {
         let leases = attachments.leases(&*read_txn)?;
         let cluster = recover::cluster(&*read_txn)?;
         let published = ClusterView::default();
-        published.publish(cluster.clone());
+        published.publish(cluster.clone(), level);
         let leases = Arc::new(RwLock::new(leases));
         let store = Store {
             keyspace,
             leases,
             cluster,
+            level,
             published,
             cluster_changed: false,
         };
@@ -126,12 +131,16 @@ impl Store {
     /// Decodes the payload of a normal entry.
     ///
     /// # Errors
-    /// [`Error::Malformed`] if the payload cannot be decoded. The member must stop.
+    /// [`Error::Malformed`] if the payload cannot be decoded, or has a request of an unknown kind.
+    /// The member must stop.
     pub fn decode(payload: bytes::Bytes) -> Result<LogEntry, Error> {
-        let entry = decode_entry(payload).map_err(|e| Error::Malformed {
+        let entry = decode_entry(payload.clone()).map_err(|e| Error::Malformed {
             what: "log entry".into(),
             reason: e.to_string(),
         })?;
+        if entry.request.is_none() && has_unknown_request(&payload) {
+            return Err(unknown_request());
+        }
         let Some(header) = entry.header else {
             return Ok(LogEntry {
                 id: entry.id,
@@ -149,10 +158,32 @@ impl Store {
         })
     }
 
+    /// Checks that the payload of a normal entry is not of a newer version. Much faster than
+    /// [`Store::decode`] for large ones.
+    ///
+    /// # Errors
+    /// One for which [`Error::is_from_newer_version`] is true.
+    pub fn check_known(payload: &bytes::Bytes) -> Result<(), Error> {
+        /// An entry that raises the level is a header and a few bytes.
+        const LEVEL_BYTES_MAX: usize = 64;
+        if has_unknown_request(payload) {
+            return Err(unknown_request());
+        }
+        if payload.len() <= LEVEL_BYTES_MAX
+            && let Ok(entry) = decode_entry(payload.clone())
+            && let Some(Request::LeaseCheckpoint(request)) = entry.request
+            && let Some(level) = Level::in_request(&request)
+        {
+            return level.check_supported();
+        }
+        Ok(())
+    }
+
     /// Applies an entry. A refused request is a normal result, the same on every member.
     ///
     /// # Errors
-    /// [`Error::Storage`] if this member's storage fails: the member must stop.
+    /// [`Error::Storage`] if this member's storage fails, [`Error::Malformed`] if the entry raises
+    /// the cluster to a level that is not supported. The member must stop.
     pub fn apply(&mut self, entry: LogEntry) -> Result<ApplyResult, Error> {
         self.apply_for(entry, Recipient::Waiting)
     }
@@ -203,7 +234,10 @@ impl Store {
             Request::Compaction(r) => self.compact(&r),
             Request::LeaseGrant(r) => self.lease_grant(&r),
             Request::LeaseRevoke(r) => self.lease_revoke(&r),
-            Request::LeaseCheckpoint(r) => self.lease_checkpoint(&r),
+            Request::LeaseCheckpoint(r) => match Level::in_request(&r) {
+                Some(level) => self.raise_level(level),
+                None => self.lease_checkpoint(&r),
+            },
             Request::Alarm(r) => Ok(self.alarm(&r)),
             Request::ClusterVersionSet(r) => self.set_cluster_version(r),
             Request::ClusterMemberAttrSet(r) => self.set_member_attributes(r),
@@ -256,7 +290,7 @@ impl Store {
     /// Makes all applied entries visible to readers. `applied` is the last one.
     pub fn publish(&mut self, applied: EntryId) -> Arc<View> {
         if std::mem::take(&mut self.cluster_changed) {
-            self.published.publish(self.cluster.clone());
+            self.published.publish(self.cluster.clone(), self.level);
         }
         self.keyspace.publish(applied)
     }
@@ -264,6 +298,10 @@ impl Store {
     fn put_meta(&mut self, key: &[u8], value: bytes::Bytes) {
         self.keyspace.put_row(Bucket::Meta, key, value);
     }
+}
+
+fn unknown_request() -> Error {
+    Error::from_newer_version("a request of an unknown kind".to_owned())
 }
 
 /// Bytes that a request counts for against the quota; zero if it stores nothing.

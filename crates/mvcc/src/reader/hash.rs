@@ -283,8 +283,9 @@ fn add_row(
 }
 
 fn add_small(read_txn: &dyn ReadTxn, bucket: Bucket, digest: &mut Digest) -> Result<(), Error> {
-    /// Rows with the progress of this member, which may differ between members with the same data.
-    const OWN: [&[u8]; 5] = [
+    /// Rows that may differ between members with the same data, or that etcd does not have.
+    const OWN: [&[u8]; 6] = [
+        meta::LEVEL_KEY,
         meta::CONSISTENT_INDEX,
         meta::TERM,
         meta::STORAGE_VERSION,

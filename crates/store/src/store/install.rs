@@ -8,7 +8,7 @@ use ferrod_mvcc::{Attachment, View};
 
 use super::Store;
 use crate::recover::{self, Attachments};
-use crate::{Cluster, Error};
+use crate::{Cluster, Error, Level};
 
 impl Store {
     /// Replaces the whole state by the received snapshot with this index, and publishes it. The
@@ -21,18 +21,20 @@ impl Store {
         // Two closures write to it, one after the other.
         let attachments = RefCell::new(Attachments::default());
         let leases = self.leases.clone();
-        let mut cluster = Cluster::default();
+        let mut state = (Cluster::default(), Level::FIRST);
         let mut malformed = None;
         let mut visit = |found: Attachment<'_>| attachments.borrow_mut().visit(found);
         let mut small = |read_txn: &dyn ReadTxn| {
-            let read = attachments.take().leases(read_txn);
-            let read = read.and_then(|leases| Ok((leases, recover::cluster(read_txn)?)));
+            let read = Level::stored(read_txn).and_then(|level| {
+                let leases = attachments.take().leases(read_txn)?;
+                Ok((leases, (recover::cluster(read_txn)?, level)))
+            });
             match read {
                 Ok((found, known)) => {
                     // As with applied entries, a reader may see leases that are newer than its
                     // view, but never older ones.
                     *leases.write() = found;
-                    cluster = known;
+                    state = known;
                     Ok(())
                 }
                 Err(Error::Storage(error)) => Err(error),
@@ -48,9 +50,9 @@ impl Store {
             .install(applied_index, &mut visit, &mut small)
             .map_err(|error| malformed.take().unwrap_or(Error::Storage(error)));
         let view = installed?;
-        self.cluster = cluster;
+        (self.cluster, self.level) = state;
         self.cluster_changed = false;
-        self.published.publish(self.cluster.clone());
+        self.published.publish(self.cluster.clone(), self.level);
         Ok(view)
     }
 }

@@ -1,9 +1,9 @@
-//! Requests about leases, alarms, compactions and the version of the cluster: one function for each
-//! kind.
+//! Requests about leases, alarms, compactions, and the version and level of the cluster: one
+//! function for each kind.
 
 use ferrod_lease::{LeaseId, Ttl};
-use ferrod_mvcc::KeyRange;
 use ferrod_mvcc::backend::Bucket;
+use ferrod_mvcc::{KeyRange, LEVEL_KEY};
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{
     AlarmRequest, AlarmResponse, CompactionRequest, CompactionResponse, LeaseCheckpointRequest,
@@ -22,7 +22,7 @@ use crate::answer::header;
 use crate::cluster::is_version;
 use crate::convert::read_error;
 use crate::recover::{CLUSTER_VERSION, DOWNGRADE, DowngradeRow, lease_row_key};
-use crate::{Alarms, Answer, ApplyResult, Effect, Error, Member, Recipient};
+use crate::{Alarms, Answer, ApplyResult, Effect, Error, Level, Member, Recipient};
 
 impl Store {
     pub(super) fn compact(&mut self, request: &CompactionRequest) -> Result<ApplyResult, Error> {
@@ -165,6 +165,15 @@ impl Store {
         let row = bytes::Bytes::from(request.ver.clone().into_bytes());
         self.keyspace.put_row(Bucket::Cluster, CLUSTER_VERSION, row);
         self.cluster.version = Some(request.ver);
+        Ok(self.cluster_effect(ApplyResult::answer(Answer::Stored)))
+    }
+
+    pub(super) fn raise_level(&mut self, level: Level) -> Result<ApplyResult, Error> {
+        level.check_supported()?;
+        if level > self.level {
+            self.put_meta(LEVEL_KEY, level.to_row());
+            self.level = level;
+        }
         Ok(self.cluster_effect(ApplyResult::answer(Answer::Stored)))
     }
 

@@ -10,8 +10,8 @@ use ferrod_lease::Leases;
 use prost::Message;
 
 use super::Store;
-use crate::Members;
 use crate::user_rows::role_row;
+use crate::{Level, Members};
 
 /// The numbers and checksums of a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,7 +28,7 @@ pub struct Summary {
     pub users: u32,
     /// Checksum of the leases.
     pub leases: u32,
-    /// Checksum of the members.
+    /// Checksum of the members, and of the level of the cluster.
     pub members: u32,
 }
 
@@ -43,7 +43,7 @@ impl Store {
             auth_revision: self.cluster.auth.revision(),
             users: of_users(&self.cluster.auth),
             leases: of_leases(&self.leases.read()),
-            members: of_members(&self.cluster.members),
+            members: of_members(&self.cluster.members, self.level),
         }
     }
 }
@@ -60,7 +60,7 @@ impl Summary {
             auth_revision: auth.revision(),
             users: of_users(&auth),
             leases: of_leases(&Leases::new()),
-            members: of_members(&Members::default()),
+            members: of_members(&Members::default(), Level::FIRST),
         }
     }
 
@@ -142,8 +142,12 @@ fn of_leases(leases: &Leases) -> u32 {
 
 /// Leaves out names, client URLs and removed members, which older versions of etcd did not keep
 /// reliably in their databases.
-fn of_members(members: &Members) -> u32 {
+fn of_members(members: &Members, level: Level) -> u32 {
     let mut sum = Checksum::default();
+    // Shows a member that has skipped the entry, because it ran a release without levels just then.
+    if level > Level::FIRST {
+        sum.add(level.0.to_be_bytes());
+    }
     for member in members.present.values() {
         sum.add(member.id.to_be_bytes());
         sum.add([u8::from(member.is_learner)]);
