@@ -211,14 +211,16 @@ impl Lessor {
 
     /// All leases by their deadline, if this member leads.
     pub fn by_deadline(&self) -> Option<Vec<LeaseId>> {
-        match &*self.phase.lock() {
-            LeaderPhase::Leading {
-                deadlines,
-                load: Load::Complete,
-                ..
-            } => Some(deadlines.by_deadline()),
-            _ => None,
+        let LeaderPhase::Leading {
+            deadlines, load, ..
+        } = &mut *self.phase.lock()
+        else {
+            return None;
+        };
+        while !matches!(load, Load::Complete) {
+            self.load_slice(deadlines, load);
         }
+        Some(deadlines.by_deadline())
     }
 
     /// Expired leases, with the term in which this member may revoke them. Loads the next leases
@@ -232,19 +234,7 @@ impl Lessor {
         else {
             return None;
         };
-        if let Load::From(after) = load {
-            let slice: Vec<_> = self
-                .leases
-                .read()
-                .grants_after(*after)
-                .take(LOAD_SLICE)
-                .collect();
-            *load = match slice.last() {
-                Some(last) if slice.len() == LOAD_SLICE => Load::From(Some(last.id)),
-                _ => Load::Complete,
-            };
-            deadlines.load(slice);
-        }
+        self.load_slice(deadlines, load);
         Some((*term, deadlines.expired(now, max)))
     }
 
@@ -252,6 +242,18 @@ impl Lessor {
     /// future before you check the state.
     pub fn change(&self) -> tokio::sync::futures::Notified<'_> {
         self.revoked.notified()
+    }
+
+    fn load_slice(&self, deadlines: &mut Deadlines, load: &mut Load) {
+        let Load::From(after) = load else { return };
+        let leases = self.leases.read();
+        let slice: Vec<_> = leases.grants_after(*after).take(LOAD_SLICE).collect();
+        drop(leases);
+        *load = match slice.last() {
+            Some(last) if slice.len() == LOAD_SLICE => Load::From(Some(last.id)),
+            _ => Load::Complete,
+        };
+        deadlines.load(slice);
     }
 
     fn load_one(&self, deadlines: &mut Deadlines, id: LeaseId) {

@@ -104,6 +104,7 @@ impl StateMachine for Replica {
             committed,
             conf_state,
         } = change;
+        let applied = successor(self.parts.store.applied(), committed.index, committed.term);
         let verdict = match (self.member_change(&committed), conf_state) {
             (Ok(wanted), Some(conf_state)) => {
                 let ids = |members: &[MemberId]| members.iter().map(|m| m.0).collect();
@@ -116,7 +117,6 @@ impl StateMachine for Replica {
             (Ok(_), None) => Err(ApiError::NotEnoughStarted),
             (Err(refusal), _) => Err(refusal),
         };
-        let applied = entry_id(committed.index, committed.term);
         self.publish(applied, BatchResults::default());
         self.parts.members_changed.notify_one();
         self.note_change(&committed, verdict);
@@ -285,7 +285,7 @@ impl Replica {
         while batch.written_bytes < STEP_BYTES_MAX
             && let Some(entry) = entries.next()
         {
-            last = entry_id(entry.index, entry.term);
+            last = successor(last, entry.index, entry.term);
             if entry.payload.is_empty() {
                 self.parts
                     .lessor
@@ -505,7 +505,13 @@ impl Replica {
     }
 }
 
-fn entry_id(index: LogIndex, term: Term) -> EntryId {
+/// The id of an entry that is about to be applied after `last`. On any other state, it would give
+/// another result than on the other members.
+fn successor(last: EntryId, index: LogIndex, term: Term) -> EntryId {
+    assert!(
+        index.0 == last.index + 1 && term.0 >= last.term,
+        "entry {index} of term {term} does not follow {last:?}"
+    );
     EntryId {
         index: index.0,
         term: term.0,

@@ -151,3 +151,22 @@ fn only_a_leader_that_has_applied_everything_ends_or_renews() {
     });
     silent(&first);
 }
+
+#[test]
+fn a_new_leader_lists_leases_by_deadline_at_once() {
+    let leases: SharedLeases = Arc::new(RwLock::new(Leases::new()));
+    let count = LOAD_SLICE as i64 + 2;
+    for id in 1..=count {
+        let ttl = Ttl::new(1_000_000 - 10 * id, 1).unwrap();
+        leases.write().grant(LeaseId(id), ttl).unwrap();
+    }
+    let lessor = lessor(&leases);
+    lessor.role_changed(&SoftState {
+        role: Role::Leader,
+        leader: MemberId(1),
+        term: Term(2),
+    });
+    lessor.term_began(Term(2), at(0));
+    let expected: Vec<_> = (1..=count).rev().map(LeaseId).collect();
+    assert!(lessor.by_deadline() == Some(expected));
+}
