@@ -3,20 +3,24 @@
 //!
 //! The first line of the file `NAME` is `ferrod NAME 1 CRC`, with the CRC-32C of the rest of the
 //! file in eight hex digits. A JSON value follows. A file is replaced as a whole, so after a crash
-//! it has the old contents or the new ones.
+//! it has the old contents or the new ones. A higher number than 1, or a value of another form with
+//! the right checksum, is no damage: a newer version has written the file, so reading it fails.
 //!
 //! A member must be able to start on a full disk, because only then an administrator can free space
 //! by compaction and defragmentation. So replacing a file allocates nothing: beside each file there
 //! is a spare one, `NAME.tmp`, which is overwritten and then exchanged with it.
 
 use std::fs::{self, File, OpenOptions};
-use std::io;
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use ferrod_env::DiskFile as _;
 use ferrod_env::files::{OwnerOnly as _, exchange, sync_dir};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+
+/// More than the length of any first line.
+const HEAD_BYTES_MAX: u64 = 256;
 
 /// A small durable file in a member's directory.
 #[derive(Debug, Clone, Copy)]
@@ -49,15 +53,38 @@ impl StateFile {
     /// Reads the file.
     ///
     /// # Errors
-    /// If the file exists and cannot be read.
+    /// If the file exists and cannot be read, or a newer version has written it.
     pub fn read<T: DeserializeOwned>(&self, dir: &Path) -> io::Result<Contents<T>> {
-        match fs::read(self.path(dir)) {
-            Ok(bytes) => Ok(self
-                .decode(&bytes)
-                .map_or(Contents::Damaged, Contents::Valid)),
+        let path = self.path(dir);
+        match fs::read(&path) {
+            Ok(bytes) if has_newer_version(self.name, &bytes) => Err(newer_version(&path)),
+            Ok(bytes) => match self.body(&bytes).map(serde_json::from_slice) {
+                Some(Ok(value)) => Ok(Contents::Valid(value)),
+                Some(Err(_)) => Err(newer_version(&path)),
+                None => Ok(Contents::Damaged),
+            },
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Contents::Missing),
             Err(error) => Err(error),
         }
+    }
+
+    /// Checks the version of each such file in a directory, whatever its name, so that a member can
+    /// stop before it changes any.
+    ///
+    /// # Errors
+    /// If a newer version has written one. Files that cannot be read are left to those who need them.
+    pub fn check_versions(dir: &Path) -> io::Result<()> {
+        for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+            let (path, mut head) = (entry.path(), Vec::new());
+            let read = |file: File| file.take(HEAD_BYTES_MAX).read_to_end(&mut head);
+            if path.is_file()
+                && File::open(&path).and_then(read).is_ok()
+                && has_newer_version(&entry.file_name().to_string_lossy(), &head)
+            {
+                return Err(newer_version(&path));
+            }
+        }
+        Ok(())
     }
 
     /// Writes and syncs the file.
@@ -102,15 +129,30 @@ impl StateFile {
         Ok(bytes)
     }
 
-    fn decode<T: DeserializeOwned>(&self, bytes: &[u8]) -> Option<T> {
+    /// The JSON text, if the first line and the checksum are right.
+    fn body<'b>(&self, bytes: &'b [u8]) -> Option<&'b [u8]> {
         let magic = format!("ferrod {} 1 ", self.name);
         let rest = bytes.strip_prefix(magic.as_bytes())?;
         let (sum, rest) = rest.split_at_checked(8)?;
         let body = rest.strip_prefix(b"\n")?;
         let sum = u32::from_str_radix(std::str::from_utf8(sum).ok()?, 16).ok()?;
-        let whole = crc32c::crc32c(body) == sum;
-        whole.then(|| serde_json::from_slice(body).ok()).flatten()
+        (crc32c::crc32c(body) == sum).then_some(body)
     }
+}
+
+/// The checksum does not matter here, because a newer version may compute it in another way.
+fn has_newer_version(name: &str, bytes: &[u8]) -> bool {
+    let version = || {
+        let rest = bytes.strip_prefix(format!("ferrod {name} ").as_bytes())?;
+        let word = rest.split(u8::is_ascii_whitespace).next()?;
+        std::str::from_utf8(word).ok()?.parse::<u32>().ok()
+    };
+    version().is_some_and(|version| version > 1)
+}
+
+fn newer_version(path: &Path) -> io::Error {
+    let text = format!("a newer version of ferrod wrote {}", path.display());
+    io::Error::new(io::ErrorKind::InvalidData, text)
 }
 
 /// Writes a file. If it exists, its blocks are used again.
@@ -147,6 +189,26 @@ mod tests {
         }
         FILE.remove(dir.path()).unwrap();
         assert!(fs::read_dir(dir.path()).unwrap().next().is_none());
+    }
+
+    /// covers: P-14
+    #[test]
+    fn a_file_of_a_newer_version_is_not_damaged() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        replace(dir, "a text");
+        StateFile::check_versions(dir).unwrap();
+        assert!(
+            FILE.read::<u64>(dir)
+                .unwrap_err()
+                .to_string()
+                .contains("newer version")
+        );
+        let text = fs::read_to_string(FILE.path(dir)).unwrap();
+        fs::write(FILE.path(dir), text.replace("a text", "a test")).unwrap();
+        assert_eq!(FILE.read::<String>(dir).unwrap(), Contents::Damaged);
+        fs::write(FILE.path(dir), text.replace("test 1", "test 2")).unwrap();
+        assert!(FILE.read::<String>(dir).is_err() && StateFile::check_versions(dir).is_err());
     }
 
     /// Other systems than Linux cannot exchange the names of two files.
