@@ -60,6 +60,8 @@ pub struct Config {
     pub watch_progress_notify_interval: Duration,
     /// Interval of checks for a downgrade; `None` means never.
     pub downgrade_check_time: Option<Duration>,
+    /// The highest level to which this member lets the cluster be raised; `None` means no limit.
+    pub cluster_level_max: Option<u32>,
     /// Feature gates.
     pub gates: FeatureGates,
     /// `--max-snapshots`, which is only logged.

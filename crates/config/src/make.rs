@@ -144,6 +144,9 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
             10 * 60 * 1000,
         )
         .max(WATCH_PROGRESS_MIN),
+        cluster_level_max: u32::try_from(options.max_cluster_level)
+            .ok()
+            .filter(|level| *level > 0),
         downgrade_check_time: options
             .downgrade_check_time
             .is_positive()

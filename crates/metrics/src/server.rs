@@ -19,6 +19,10 @@ pub struct ServerMetrics {
     pub is_learner: IntGauge,
     /// 1 while this member recovers from damage with the help of its peers.
     pub recovering: IntGauge,
+    /// The level that the cluster has committed.
+    pub cluster_level: IntGauge,
+    /// The highest level that this program supports.
+    pub supported_level: IntGauge,
     /// How many times certificates, keys, CAs or revocation lists had changed and could not be
     /// used.
     pub tls_reload_failures: IntGauge,
@@ -91,6 +95,8 @@ impl ServerMetrics {
                 "ferrod_server_recovering",
                 "1 while this member recovers from its peers, because its data were damaged.",
             ),
+            cluster_level: r.gauge("ferrod_server_cluster_level", "The level that the cluster has committed."),
+            supported_level: r.gauge("ferrod_server_supported_level", "The highest cluster level that this program supports."),
             tls_reload_failures: r.gauge(
                 "ferrod_server_tls_reload_failures",
                 "Times that certificate files had changed and could not be used.",

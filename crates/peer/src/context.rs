@@ -108,6 +108,12 @@ impl Timeouts {
             .clamp(Duration::from_millis(100), Duration::from_secs(1))
     }
 
+    /// Time after which an attempt to connect counts as failed, though it goes on. An election
+    /// timeout should be ten round trips or more, and a handshake takes three at most.
+    pub(crate) fn suspicion(&self) -> Duration {
+        self.election_timeout / 3
+    }
+
     /// Time after which a removed member stops: as long as in etcd, and at least an election
     /// timeout. A removed leader uses it to tell the others that its removal is committed.
     pub(crate) fn removed(&self) -> Duration {
@@ -144,6 +150,7 @@ impl PeerContext {
             newcomer: self.newcomer.is_newcomer(),
             incarnation: Some(self.incarnation.current().to_wire()),
             origin: Some(self.newcomer.origin().to_wire()),
+            levels: Some(self.levels()),
         }
     }
 
@@ -209,6 +216,7 @@ impl PeerContext {
             member: self.local.0,
             claimed_boot: 0,
             seen_boot: 0,
+            cluster_level: 0,
         }
     }
 
@@ -234,6 +242,22 @@ impl PeerContext {
         let cluster = self.cluster.load();
         let known = cluster.members.present.get(&id.0);
         known.is_some_and(|member| !member.client_urls.is_empty())
+    }
+
+    /// Tells the node that messages can be sent to a peer again.
+    pub(crate) fn report_connection(&self, peer: &Peer, lane: Lane) {
+        match lane {
+            Lane::Urgent => self.node.reachable(peer.id),
+            Lane::Bulk => self.node.connected(peer.id),
+        }
+    }
+
+    /// Tells the node that a peer seems to be dead, unless a connection with it is left. Call this
+    /// when a new one has failed.
+    pub(crate) fn suspect(&self, peer: &Peer) {
+        if peer.active_since().is_none() {
+            self.node.disconnected(peer.id);
+        }
     }
 
     /// Counts a new connection with a peer until the returned value is dropped.
@@ -262,6 +286,8 @@ impl Drop for OpenConnection {
         if self.peer.disconnected() != ActivityChange::Inactive {
             return;
         }
+        // The next attempt shows whether the peer is dead.
+        self.peer.retry_now();
         let network = &self.context.metrics.network;
         let labels = [self.context.local.to_string(), self.peer.id.to_string()];
         network.active_peers.with_label_values(&labels).set(0);

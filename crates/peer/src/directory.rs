@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use ferrod_node::{MemberId, PeerBody, PeerMessage, Refusal};
-use ferrod_store::Members;
+use ferrod_store::{Level, Members};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, watch};
 
@@ -25,6 +25,8 @@ pub struct PeerDirectory {
     peers: RwLock<BTreeMap<MemberId, Arc<Peer>>>,
     /// Signals that a peer was added.
     changed: Notify,
+    /// The level above which this member does not let the cluster rise.
+    level_max: Option<Level>,
 }
 
 /// Another member.
@@ -51,6 +53,8 @@ pub struct Peer {
     /// The last impossible message of the peer.
     impossible_message: watch::Sender<Option<Refusal>>,
     contact: Mutex<Contact>,
+    /// The level that the peer has offered on its newest connection.
+    offered_level: AtomicU32,
     /// Set when the peer was removed from the directory.
     gone: watch::Sender<bool>,
     /// The peer was removed from the cluster, and its connections will be closed.
@@ -81,6 +85,22 @@ pub(crate) enum ActivityChange {
 }
 
 impl PeerDirectory {
+    /// An empty directory of a member that keeps its cluster at this level or below.
+    #[must_use]
+    pub fn with_level_max(level_max: Option<Level>) -> PeerDirectory {
+        PeerDirectory {
+            level_max,
+            ..PeerDirectory::default()
+        }
+    }
+
+    /// The highest level to which this member agrees that the cluster is raised.
+    pub fn offered_level(&self) -> Level {
+        self.level_max.map_or(Level::SUPPORTED, |max| {
+            max.clamp(Level::FIRST, Level::SUPPORTED)
+        })
+    }
+
     /// Returns the peer with this id.
     pub fn get(&self, id: MemberId) -> Option<Arc<Peer>> {
         self.peers.read().get(&id).cloned()
@@ -186,6 +206,7 @@ impl Peer {
             arrivals: [watch::Sender::new(0), watch::Sender::new(0)],
             impossible_message: watch::Sender::new(None),
             contact: Mutex::default(),
+            offered_level: AtomicU32::new(Level::FIRST.0),
             gone: watch::Sender::new(false),
             was_removed: AtomicBool::new(false),
         }
@@ -204,6 +225,18 @@ impl Peer {
     /// The time since which there is a connection; `None` if there is none.
     pub fn active_since(&self) -> Option<Duration> {
         self.contact.lock().since
+    }
+
+    /// The highest level to which the member agrees; `None` without a connection, because it may
+    /// return with another program.
+    pub fn offered_level(&self) -> Option<Level> {
+        self.active_since()?;
+        Some(Level(self.offered_level.load(Ordering::Acquire)))
+    }
+
+    /// Call this before the connection is counted.
+    pub(crate) fn set_offered_level(&self, level: Level) {
+        self.offered_level.store(level.0, Ordering::Release);
     }
 
     /// Returns the next URL to try.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use ferrod_node::MemberId;
 use ferrod_proto::peer::outgoing_envelope::Content;
 use ferrod_proto::peer::{OutgoingEnvelope, Ping, Refusal, Reply, Welcome, refusal::Reason, reply};
+use ferrod_store::Level;
 use futures_util::FutureExt as _;
 use http::uri::PathAndQuery;
 use parking_lot::Mutex;
@@ -23,8 +24,9 @@ use super::lane::Lane;
 use super::link_error::LinkError;
 use super::received::ReceivedBytes;
 use super::recognize::UnacceptedPeer;
+use super::suspicion::FailedDials;
 use super::writer::{LastPing, LinkWriter};
-use super::{etcd, newcomer, protocol, requests, snapshot};
+use super::{etcd, levels, newcomer, protocol, requests, snapshot};
 
 /// [`OutgoingEnvelope`] and the envelope of that call are the same bytes.
 const TALK: &str = "/ferrod.peer.v1.Peer/Talk";
@@ -52,6 +54,8 @@ struct Accepted {
     received: ReceivedBytes,
     /// Responses of this member to requests of the peer.
     responses: mpsc::Sender<Content>,
+    /// The highest level that the peer supports.
+    level: Level,
 }
 
 impl PeerLink {
@@ -79,16 +83,20 @@ impl PeerLink {
     async fn reconnect(&mut self) {
         let seed = self.context.local.0 ^ self.peer.id.0.rotate_left(self.lane as u32 + 1);
         let mut backoff = Backoff::new(seed);
+        let mut failed = FailedDials::default();
         loop {
             let mut welcomed = false;
             let ended = self.connect(&mut welcomed).await;
             self.peer.route(self.lane).own_closed();
             if welcomed {
                 backoff.reset();
+                failed = FailedDials::default();
                 self.lost();
+            } else if failed.add(&ended) {
+                self.context.suspect(&self.peer);
             }
-            if welcomed && self.lane == Lane::Bulk && self.peer.route(self.lane).is_theirs() {
-                self.context.node.connected(self.peer.id);
+            if welcomed && self.peer.route(self.lane).is_theirs() {
+                self.context.report_connection(&self.peer, self.lane);
             }
             let pause = match ended {
                 LinkError::Refused(refusal) => {
@@ -122,7 +130,7 @@ impl PeerLink {
 
     /// Opens one connection and serves it until it ends. Sets `welcomed` if the peer accepted it.
     async fn connect(&mut self, welcomed: &mut bool) -> LinkError {
-        let mut accepted = match self.handshake().await {
+        let mut accepted = match self.handshake_or_suspect().await {
             Ok(accepted) => accepted,
             Err(error) => return error,
         };
@@ -137,9 +145,7 @@ impl PeerLink {
             "established TCP streaming connection with remote peer"
         );
         self.peer.route(self.lane).own_opened();
-        if self.lane == Lane::Bulk {
-            self.context.node.connected(self.peer.id);
-        }
+        self.context.report_connection(&self.peer, self.lane);
         let ended = self.receive(&mut accepted).await;
         drop(connected);
         ended
@@ -171,6 +177,9 @@ impl PeerLink {
                     Err(error) => return error,
                 },
             };
+            if let Err(refusal) = self.context.check_level(&self.peer, accepted.level) {
+                return LinkError::Version(refusal.text);
+            }
             match reply {
                 reply::Content::Pong(pong) => self.on_pong(pong),
                 reply::Content::Messages(messages) => {
@@ -197,8 +206,20 @@ impl PeerLink {
         }
     }
 
+    /// As [`PeerLink::handshake`], and suspects the peer if that takes long: a proxy may accept a
+    /// connection for a dead member, and keep it open.
+    async fn handshake_or_suspect(&self) -> Result<Accepted, LinkError> {
+        let mut handshake = std::pin::pin!(self.handshake());
+        let patience = self.context.timeouts.suspicion();
+        if let Ok(ended) = tokio::time::timeout(patience, &mut handshake).await {
+            return ended;
+        }
+        self.context.suspect(&self.peer);
+        handshake.await
+    }
+
     /// Opens a connection and exchanges hello and welcome.
-    async fn handshake(&mut self) -> Result<Accepted, LinkError> {
+    async fn handshake(&self) -> Result<Accepted, LinkError> {
         let patience = self.context.timeouts.read_timeout;
         let PeerChannel { channel, received } = dial(&self.context, &self.peer).await?;
         let (responses, to_send) = mpsc::channel(RESPONSES_MAX);
@@ -220,17 +241,19 @@ impl PeerLink {
             .map_err(|status| LinkError::Status(Box::new(status)))?
             .into_inner();
         let first = tokio::time::timeout(patience, replies.message()).await;
-        match content(first.ok(), patience)? {
-            reply::Content::Welcome(welcome) => self.accept(&welcome).await?,
+        let welcome = match content(first.ok(), patience)? {
+            reply::Content::Welcome(welcome) => welcome,
             reply::Content::Refusal(refusal) => return Err(LinkError::Refused(Box::new(refusal))),
             _ => return Err(LinkError::InvalidResponse),
-        }
+        };
+        self.accept(&welcome).await?;
         // The peer sends messages only after this.
         let _fits = responses.try_send(Content::Ping(Ping { number: 0 }));
         Ok(Accepted {
             replies,
             received,
             responses,
+            level: levels::supported(welcome.levels),
         })
     }
 
@@ -238,6 +261,8 @@ impl PeerLink {
     /// messages.
     async fn accept(&self, welcome: &Welcome) -> Result<(), LinkError> {
         protocol::check_welcome(welcome).map_err(LinkError::Version)?;
+        let met = self.context.meet_level(&self.peer, welcome.levels);
+        met.map_err(|refusal| LinkError::Version(refusal.text))?;
         if welcome.newcomer {
             self.context.caught_up().await;
             if self.context.has_lived(self.peer.id) {
@@ -270,8 +295,7 @@ impl PeerLink {
         }
     }
 
-    /// Tells raft that the connection was lost. It probes the peer or, if that was the leader,
-    /// starts an election.
+    /// Tells raft that the connection was lost. A leader then probes the peer.
     fn lost(&self) {
         tracing::warn!(
             "stream-writer-type" = self.lane.etcd_name(),
@@ -280,7 +304,6 @@ impl PeerLink {
             "lost TCP streaming connection with remote peer"
         );
         self.context.node.unreachable(self.peer.id);
-        self.context.node.disconnected(self.peer.id);
     }
 
     async fn refused(&mut self, refusal: &Refusal) {
@@ -292,6 +315,9 @@ impl PeerLink {
         if refusal.reason() == Reason::LostData && is_own && self.context.newcomer.is_newcomer() {
             let text = newcomer::has_lived(self.context.local);
             self.context.fatal.send_replace(Some(text));
+        }
+        if is_own && Level(refusal.cluster_level) > Level::SUPPORTED {
+            self.context.recovery.stop(refusal.text.clone());
         }
         if refusal.reason() == Reason::Origin && is_own {
             self.context

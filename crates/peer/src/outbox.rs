@@ -1,7 +1,8 @@
 //! Messages that wait to be sent to a peer, with a limit in bytes.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
+use bytes::Bytes;
 use ferrod_node::{PeerBody, PeerMessage};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -59,6 +60,21 @@ impl Outbox {
             self.added.notify_one();
         }
         true
+    }
+
+    /// Removes forwarded proposals with these payloads, and the messages that are empty then.
+    pub(crate) fn withdraw(&self, payloads: &BTreeSet<&Bytes>) {
+        let mut queue = self.queue.lock();
+        queue.messages.retain_mut(|message| {
+            let PeerBody::Propose(forward) = &mut message.body else {
+                return true;
+            };
+            forward
+                .proposals
+                .retain(|(_, payload)| !payloads.contains(payload));
+            !forward.proposals.is_empty()
+        });
+        queue.bytes = queue.messages.iter().map(cost).sum();
     }
 
     /// Accepts messages from now on, because there is a connection.
@@ -137,8 +153,7 @@ fn cost(message: &PeerMessage) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
-    use ferrod_node::{Entry, EntryKind, LogIndex, MemberId, Term};
+    use ferrod_node::{Entry, EntryKind, Forward, LogIndex, MemberId, Term};
 
     use super::*;
 
@@ -215,6 +230,30 @@ mod tests {
             "what has left is said again"
         );
         assert_eq!(indexes(outbox.take_now(1 << 20)), [2]);
+    }
+
+    #[test]
+    fn a_withdrawn_proposal_does_not_leave() {
+        let forward = |number, payloads: &[&'static str]| PeerMessage {
+            body: PeerBody::Propose(Forward {
+                nonce: 1,
+                number,
+                proposals: Vec::from_iter(
+                    payloads
+                        .iter()
+                        .map(|p| (EntryKind::Normal, Bytes::from(*p))),
+                ),
+            }),
+            ..append(0)
+        };
+        let outbox = Outbox::new(1000);
+        outbox.open();
+        for message in [forward(1, &["a", "b"]), append(1), forward(2, &["c"])] {
+            assert!(outbox.push(message));
+        }
+        outbox.withdraw(&[&Bytes::from("a"), &Bytes::from("c")].into());
+        assert_eq!(outbox.take_now(1000), [forward(1, &["b"]), append(1)]);
+        assert_eq!(outbox.queue.lock().bytes, 0);
     }
 
     #[tokio::test]

@@ -42,8 +42,9 @@ impl Reverse {
         if peer.route(lane).theirs_opened(arrival) {
             context.node.unreachable(peer.id);
         }
-        if lane == Lane::Bulk && peer.route(lane).is_theirs() {
-            context.node.connected(peer.id);
+        // An answer may have been lost with the peer's old connection, whichever this member uses.
+        if lane == Lane::Urgent || peer.route(lane).is_theirs() {
+            context.report_connection(peer, lane);
         }
         let calls = Arc::new(ReverseCalls::new(replies.clone()));
         if lane == Lane::Urgent {

@@ -2,6 +2,9 @@
 //! or, while there is none, the newest one that the peer has opened. So a member that cannot be
 //! reached from outside still works.
 
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
 use ferrod_node::PeerMessage;
 use tokio::sync::watch;
 
@@ -46,6 +49,11 @@ impl Route {
     /// outbox is full.
     pub(crate) fn push(&self, message: PeerMessage) -> bool {
         self.outbox.push(message)
+    }
+
+    /// Takes back forwarded proposals that still wait.
+    pub(crate) fn withdraw(&self, payloads: &BTreeSet<&Bytes>) {
+        self.outbox.withdraw(payloads);
     }
 
     /// The peer has accepted the connection of this member.

@@ -21,10 +21,10 @@ use super::lane::Lane;
 use super::protocol::{self, HELLO_TIMEOUT, PROTOCOL, PROTOCOL_BOTH_WAYS};
 use super::received::ReceivedBytes;
 use super::replies::{Replier, Replies};
-use super::requests;
 use super::reverse::Reverse;
 use super::reverse_calls::SnapshotChunks;
 use super::snapshot::{self, SnapshotReplies};
+use super::{levels, requests};
 
 /// The gRPC service for other members.
 #[derive(Clone)]
@@ -112,6 +112,7 @@ impl InboundStream {
             protocol: PROTOCOL,
             incarnation: Some(self.context.incarnation.current().to_wire()),
             newcomer: self.context.newcomer.is_newcomer(),
+            levels: Some(self.context.levels()),
         });
         self.replies.answer(welcome);
         // The peer is running, so this member can connect to it too.
@@ -120,8 +121,7 @@ impl InboundStream {
         }
         let arrival = peer.arrived(lane);
         let connected = self.context.count_connection(&peer);
-        let both_ways = hello.protocol >= PROTOCOL_BOTH_WAYS;
-        let refusal = self.receive(&peer, lane, arrival, both_ways).await;
+        let refusal = self.receive(&peer, lane, arrival, &hello).await;
         drop(connected);
         if let Some(refusal) = refusal {
             return self.refuse(&hello, refusal).await;
@@ -133,7 +133,9 @@ impl InboundStream {
 
     fn admit(&self, hello: &Hello) -> Result<(Arc<Peer>, Lane), Refusal> {
         protocol::check_hello(hello).map_err(|text| self.context.refusal(Reason::Version, text))?;
-        self.context.admit(hello)
+        let (peer, lane) = self.context.admit(hello)?;
+        self.context.meet_level(&peer, hello.levels)?;
+        Ok((peer, lane))
     }
 
     async fn hello(&mut self) -> Option<Hello> {
@@ -166,8 +168,9 @@ impl InboundStream {
         peer: &Arc<Peer>,
         lane: Lane,
         arrival: u64,
-        both_ways: bool,
+        hello: &Hello,
     ) -> Option<Refusal> {
+        let both_ways = hello.protocol >= PROTOCOL_BOTH_WAYS;
         let context = self.context.clone();
         let network = &context.metrics.network;
         let label = peer.id.to_string();
@@ -206,6 +209,9 @@ impl InboundStream {
             if peer.has_left() {
                 let text = "removed member".to_owned();
                 return Some(self.context.refusal(Reason::Removed, text));
+            }
+            if let Err(refusal) = context.check_level(peer, levels::supported(hello.levels)) {
+                return Some(refusal);
             }
             if both_ways && reverse.is_none() {
                 // A caller that sends messages has accepted this member.
@@ -308,7 +314,6 @@ impl InboundStream {
             "remote-peer-id" = %peer.id,
             "lost TCP streaming connection with remote peer"
         );
-        self.context.node.disconnected(peer.id);
     }
 }
 

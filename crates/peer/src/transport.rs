@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use ferrod_metrics::Metrics;
 use ferrod_node::{MemberId, PeerBody, PeerMessage, Refusal, SnapshotMeta, Transport};
 
 use super::directory::PeerDirectory;
 use super::heartbeats::Heartbeats;
+use super::lane::Lane;
 use super::snapshot::{SchedulerCommand, SchedulerCommands};
 
 /// The interface for the node: puts messages into the outboxes, and passes commands to the snapshot
@@ -37,6 +39,13 @@ impl Transport for PeerTransport {
             }
         }
         self.directory.send(messages);
+    }
+
+    fn withdraw(&mut self, payloads: &[Bytes]) {
+        let payloads = payloads.iter().collect();
+        for peer in self.directory.all() {
+            peer.route(Lane::Bulk).withdraw(&payloads);
+        }
     }
 
     fn prepare_snapshot(&mut self, to: MemberId) {

@@ -9,6 +9,7 @@ mod proposals;
 mod quota;
 mod reconfiguration;
 mod recovering_peers;
+mod withdrawal;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

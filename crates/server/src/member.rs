@@ -5,6 +5,7 @@ mod data_dir;
 mod discovery;
 mod election;
 mod join;
+mod level;
 mod listeners;
 mod memory;
 mod open;
@@ -73,6 +74,7 @@ async fn live(
     let runtimes_count = std::thread::available_parallelism().map_or(1, usize::from);
     announce::listeners(config);
     let listeners = Listeners::bind(config)?;
+    data_dir::level_file::refuse_newer(&config.member_dir())?;
     let marker = recovery::read_marker(config)?;
     let initialized = marker.is_some() || data_dir::is_initialized(config)?;
     let discovered = match initialized {

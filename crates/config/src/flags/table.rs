@@ -116,6 +116,8 @@ pub(crate) const FLAGS: &[Flag] = &[
         "What to do when discovery fails; only \"exit\" is left.").no_key(),
     flag("strict-reconfig-check", FlagGroup::Clustering, Field::Bool(|o| &mut o.strict_reconfig_check),
         "Refuse a change of members that would lose the quorum."),
+    flag("max-cluster-level", FlagGroup::Clustering, Field::Unsigned(|o| &mut o.max_cluster_level),
+        "Keep the cluster at this level or below, so that an upgrade can be rolled back (0 is no limit)."),
     flag("pre-vote", FlagGroup::Clustering, Field::Bool(|o| &mut o.pre_vote),
         "Ask for votes before an election raises the term."),
     flag("auto-compaction-retention", FlagGroup::Clustering, Field::Text(|o| &mut o.auto_compaction_retention),

@@ -109,6 +109,7 @@ const LINES: &str = r#"
 --warning-unary-request-duration=7s
 --bootstrap-defrag-threshold-megabytes=7
 --max-learners=7
+--max-cluster-level=1
 --feature-gates=AllAlpha=true
 --force-new-cluster
 --unsafe-no-fsync

@@ -6,6 +6,7 @@ use crate::{GrpcCode, Operation, ProcessSample, Rpc, StreamApi, StreamFailure};
 /// The families that show with nothing used, and their types.
 const ALWAYS: &str = "
 etcd_server_has_leader=gauge etcd_server_is_leader=gauge etcd_server_is_learner=gauge
+ferrod_server_cluster_level=gauge ferrod_server_supported_level=gauge
 ferrod_server_recovering=gauge ferrod_backup_last_success_timestamp_seconds=gauge
 ferrod_backup_last_size_bytes=gauge ferrod_backup_failures_total=counter
 ferrod_server_tls_reload_failures=gauge ferrod_server_tls_files_outdated=gauge

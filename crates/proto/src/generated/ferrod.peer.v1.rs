@@ -33,6 +33,19 @@ pub struct Hello {
     /// What the caller's log began with. Compared if one of the two members is a newcomer.
     #[prost(message, optional, tag = "12")]
     pub origin: ::core::option::Option<Origin>,
+    /// Not set by a caller that knows no levels, which counts as level 1.
+    #[prost(message, optional, tag = "13")]
+    pub levels: ::core::option::Option<Levels>,
+}
+/// The levels of a member; `Level` in the crate `store` explains them.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Levels {
+    /// The highest level that its program supports. It is refused in a cluster with a higher one.
+    #[prost(uint32, tag = "1")]
+    pub supported: u32,
+    /// The highest level to which it agrees that the cluster is raised.
+    #[prost(uint32, tag = "2")]
+    pub offered: u32,
 }
 /// The state to which a member has applied the first entry of the log.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -180,6 +193,8 @@ pub struct Welcome {
     pub incarnation: ::core::option::Option<Incarnation>,
     #[prost(bool, tag = "4")]
     pub newcomer: bool,
+    #[prost(message, optional, tag = "5")]
+    pub levels: ::core::option::Option<Levels>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Ping {
@@ -204,6 +219,9 @@ pub struct Refusal {
     pub claimed_boot: u64,
     #[prost(uint64, tag = "6")]
     pub seen_boot: u64,
+    /// The level of the cluster, if that is the reason. Then the caller's program is too old.
+    #[prost(uint32, tag = "7")]
+    pub cluster_level: u32,
 }
 /// Nested message and enum types in `Refusal`.
 pub mod refusal {

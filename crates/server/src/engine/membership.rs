@@ -15,6 +15,7 @@ use ferrod_store::authorize::api_error;
 use tokio::sync::oneshot;
 
 use super::proposals::NO_LEADER_PAUSE;
+use super::withdrawal::Withdrawal;
 use super::{Engine, Reachable};
 
 /// Limit of waiting until all committed entries are applied.
@@ -29,7 +30,7 @@ impl Engine {
     ///
     /// # Errors
     /// The reason of a refusal. After a timeout or a change of the leader, the change may still be
-    /// applied later.
+    /// applied if it had left this member.
     pub(crate) async fn change_members(
         &self,
         by: &AuthInfo,
@@ -66,7 +67,13 @@ impl Engine {
             if self.node.propose(proposal).is_err() {
                 return Err(ApiError::Stopped.into());
             }
-            return match wait.ending().await {
+            let withdrawal = Withdrawal {
+                node: &self.node,
+                id: ProposalId(id),
+            };
+            let outcome = wait.ending().await;
+            withdrawal.cancel();
+            return match outcome {
                 Some(ConfChangeOutcome::Applied(result)) => result.map_err(RequestError::Api),
                 // This change is not in the log and never will be, so it can be proposed again.
                 Some(ConfChangeOutcome::Dropped(DropReason::TermEnded)) => continue,

@@ -18,6 +18,7 @@ use prost::Message;
 use tokio::sync::oneshot;
 
 use super::Engine;
+use super::withdrawal::Withdrawal;
 
 /// Limit of committed entries that wait to be applied. Above it, proposals are refused.
 const BACKLOG_MAX: u64 = 5000;
@@ -179,17 +180,27 @@ impl Engine {
         payload: Bytes,
         waiter: &Waiter<'_>,
     ) -> Result<Answer, RequestError> {
+        let withdrawal = Withdrawal {
+            node: &self.node,
+            id: ProposalId(id),
+        };
         loop {
-            let proposal = Proposal::normal(ProposalId(id), payload.clone());
+            let proposal = Proposal::normal(withdrawal.id, payload.clone());
             let offered = self.offer(proposal, waiter)?;
             // If the proposal was dropped, the request is not in the log and never will be, so it
             // can be proposed again.
             let reason = match offered.await.map_err(|_| ApiError::Stopped)? {
-                Ok(answer) => return Ok(answer),
+                Ok(answer) => {
+                    withdrawal.cancel();
+                    return Ok(answer);
+                }
                 Err(ProposalError::Dropped(reason)) => reason,
                 Err(error) => return Err(request_error(error)),
             };
             match reason {
+                DropReason::TermEnded if self.clock.now() >= waiter.deadline => {
+                    return Err(ApiError::Timeout.into());
+                }
                 DropReason::TermEnded => {}
                 DropReason::NoLeader => {
                     if self.clock.now() + NO_LEADER_PAUSE >= waiter.deadline {

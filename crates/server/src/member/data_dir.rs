@@ -1,5 +1,7 @@
 //! Creates and locks the data directory and the log directory, and checks what they contain.
 
+mod foreign;
+pub(super) mod level_file;
 mod owner;
 
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -29,8 +31,8 @@ pub(super) struct DataDir {
     pub(super) backend: PathBuf,
     /// Whether a member has used this directory before.
     pub(super) initialized: bool,
-    /// The current start of the member.
-    pub(super) incarnation: Arc<LocalIncarnation>,
+    /// The current start of the member, once it is counted.
+    incarnation: Mutex<Option<Arc<LocalIncarnation>>>,
     _lock: File,
     /// The log directory may be outside of the data directory, where two members could use it by
     /// mistake. So it has its own lock.
@@ -38,17 +40,17 @@ pub(super) struct DataDir {
 }
 
 impl DataDir {
-    /// Creates the directories if necessary, locks them, and counts this start. A member with a
-    /// marker (`marked`) is recovering. It has used this directory before, even if the log is
-    /// missing.
+    /// Creates the directories if necessary, and locks them. A member with a marker (`marked`) is
+    /// recovering. It has used this directory before, even if the log is missing.
     ///
     /// # Errors
     /// If another process uses one of the directories, if they belong to etcd or to two members, or
     /// if the system reports an error. No data are changed then.
     pub(super) fn claim(config: &Config, marked: bool) -> Result<DataDir, Error> {
-        let refuse_foreign =
-            |dir: &Path| foreign_data(dir).map_or(Ok(()), |why| Err(Error::Start(why)));
-        refuse_foreign(&config.data_dir)?;
+        let member = config.member_dir();
+        let backend = member.join("db");
+        let is_ours = marked || owner::is_noted(&member) || has_backend(&backend)?;
+        foreign::refuse_etcds_data(config, is_ours)?;
         make(&config.data_dir)?;
         let data_lock = lock("data", &config.data_dir)?;
         let wal = config.wal_dir();
@@ -59,7 +61,6 @@ impl DataDir {
         } else {
             Some(make_and_lock_wal(&wal)?)
         };
-        let backend = config.member_dir().join("db");
         let initialized = marked || has_log(&wal)?;
         if !initialized && has_backend(&backend)? {
             return Err(Error::Start(format!(
@@ -69,21 +70,33 @@ impl DataDir {
                 wal.display()
             )));
         }
-        let member = config.member_dir();
         make(&member)?;
         owner::check(config, &wal, &backend)?;
-        let incarnation = LocalIncarnation::start(&member);
-        let incarnation = incarnation.map_err(|source| {
-            Error::system(format!("count this start in {}", member.display()), source)
-        })?;
         Ok(DataDir {
             wal,
             backend,
             initialized,
-            incarnation: Arc::new(incarnation),
+            incarnation: Mutex::default(),
             _lock: data_lock,
             wal_lock: Mutex::new(wal_lock),
         })
+    }
+
+    /// Counts this start, unless that was done already. It is the first write of a start, so it comes
+    /// after the checks that the data are of a known version.
+    ///
+    /// # Errors
+    /// If the count cannot be read or written.
+    pub(super) fn count_start(&self, config: &Config) -> Result<Arc<LocalIncarnation>, Error> {
+        let mut counted = self.incarnation.lock();
+        if let Some(incarnation) = &*counted {
+            return Ok(incarnation.clone());
+        }
+        let member = config.member_dir();
+        let incarnation = LocalIncarnation::start(&member).map_err(|source| {
+            Error::system(format!("count this start in {}", member.display()), source)
+        })?;
+        Ok(counted.insert(Arc::new(incarnation)).clone())
     }
 
     /// Whether there is a database.
@@ -170,24 +183,6 @@ fn lock(kind: &str, dir: &Path) -> Result<File, Error> {
             Err(Error::system(format!("lock {}", path.display()), source))
         }
     }
-}
-
-/// Returns an error message if the directory belongs to etcd.
-fn foreign_data(dir: &Path) -> Option<String> {
-    let database = "member/snap/db";
-    let etcds = [database, "member/snap", "proxy"];
-    let found = etcds.into_iter().find(|name| dir.join(name).exists())?;
-    let dir = dir.display();
-    let advice = if found == database {
-        format!(
-            "stop etcd and run `ferroctl migrate --data-dir {dir}`, or choose another --data-dir"
-        )
-    } else {
-        "choose another --data-dir".to_owned()
-    };
-    Some(format!(
-        "{dir} is a data directory of etcd ({found} exists), and ferrod keeps its data in another form: {advice}"
-    ))
 }
 
 /// Other files do not count, such as those of an interrupted first start, or `lost+found` of a new

@@ -73,6 +73,7 @@ impl Stored {
         now: SystemTime,
     ) -> Result<Stored, OpenError> {
         let (mut log, mut opened) = log::open_log(config, dir, new)?;
+        let incarnation = dir.count_start(config)?;
         fail::fail_point!("openAfterLog");
         if !dir.has_backend()? {
             origin::check_without_backend(&config.member_dir(), &opened.recovered)?;
@@ -103,7 +104,7 @@ impl Stored {
             flusher,
             from,
             origin,
-            incarnation: dir.incarnation.clone(),
+            incarnation,
             peer_incarnations,
         })
     }

@@ -10,6 +10,8 @@ use futures_util::FutureExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::data_dir::level_file;
+use super::level::LevelKeeper;
 use super::listeners::{ClientListeners, Listeners};
 use super::open::Opened;
 use super::recovery::{self, first_start, unclean_shutdowns};
@@ -105,11 +107,20 @@ impl<'m> RunningMember<'m> {
         if engine.recovery.is_recovering() {
             self.client_listeners.open_for_clients();
         }
+        let mut level = LevelKeeper::new(engine.clone(), self.config.member_dir());
+        let coming_up = async {
+            let summaries =
+                come_up(&self.opened, &self.checker, self.config, self.had_data).await?;
+            // So the directory of a single member is marked before it has any client.
+            level.check().await;
+            Ok::<_, Error>(summaries)
+        };
         let summaries = tokio::select! {
-            up = come_up(&self.opened, &self.checker, self.config, self.had_data) => up?,
+            up = coming_up => up?,
             ended = self.ends.first(&mut self.client_listeners) => return ended,
         };
         self.upkeep.spawn(summaries.run().boxed());
+        self.upkeep.spawn(level.run().boxed());
         if self.had_data {
             self.upkeep
                 .spawn(corruption_check::request_comparison(self.checker.clone()).boxed());
@@ -144,7 +155,10 @@ impl<'m> RunningMember<'m> {
         write_call_records(&self.opened.engine).await;
         // The last responses of this member and of others may depend on these tasks.
         drop(self.upkeep);
+        let cluster = self.opened.engine.cluster.clone();
         self.opened.close(self.peers)?;
+        // The level may have risen just now. If this fails, the next start records it.
+        let _unrecorded = level_file::record(&config.member_dir(), cluster.level());
         unclean_shutdowns::record_clean_shutdown(&config.member_dir());
         config.closing_event("closed etcd server").emit();
         Ok(())

@@ -35,6 +35,11 @@ pub(super) fn note(member_dir: &Path, identity: Identity) -> Result<(), Error> {
     write(member_dir, identity).map_err(|source| failed("note", member_dir, source))
 }
 
+/// Whether a member of ferrod has this directory.
+pub(super) fn is_noted(member_dir: &Path) -> bool {
+    FILE.path(member_dir).is_file()
+}
+
 fn write(member_dir: &Path, identity: Identity) -> io::Result<()> {
     let Identity { cluster, member } = identity;
     FILE.write(member_dir, &Owner { cluster, member })

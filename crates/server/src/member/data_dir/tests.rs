@@ -89,6 +89,7 @@ fn two_members_cannot_share_a_log_by_turns() {
         let claimed = DataDir::claim(config, false).unwrap();
         let identity = Identity { cluster: 1, member };
         claimed.give_to(config, identity).unwrap();
+        claimed.count_start(config).unwrap();
         let options = ferrod_wal::WalOptions::default();
         Wal::create(Arc::new(RealDisk), wal, options, identity, |_| {}).unwrap();
     };
@@ -108,4 +109,42 @@ fn two_members_cannot_share_a_log_by_turns() {
     fs::remove_file(dir.path().join("a/member/identity")).unwrap();
     DataDir::claim(&first, false).unwrap();
     assert!(dir.path().join("a/member/identity").exists());
+}
+
+/// covers: P-15
+#[test]
+fn files_and_not_names_make_a_directory_etcds() {
+    let dir = tempfile::tempdir().unwrap();
+    let (data, wal) = (dir.path().join("data"), dir.path().join("data/member/wal"));
+    let config = config(&data, &wal);
+    for empty in ["member/snap/lost+found", "member/wal", "proxy"] {
+        fs::create_dir_all(data.join(empty)).unwrap();
+    }
+    drop(DataDir::claim(&config, false).unwrap());
+    let segment = "member/wal/0000000000000000-0000000000000000.wal";
+    for file in [
+        "proxy/cluster",
+        "member/snap/1-1.snap",
+        "member/snap/db",
+        segment,
+    ] {
+        fs::write(data.join(file), "x").unwrap();
+        assert!(
+            refusal(&config).contains("is a data directory of etcd"),
+            "{file}"
+        );
+        fs::remove_file(data.join(file)).unwrap();
+    }
+    let identity = Identity {
+        cluster: 1,
+        member: 2,
+    };
+    DataDir::claim(&config, false)
+        .unwrap()
+        .give_to(&config, identity)
+        .unwrap();
+    fs::write(data.join("member/snap/db"), "x").unwrap();
+    drop(DataDir::claim(&config, false).unwrap());
+    fs::write(data.join(segment), "x").unwrap();
+    assert!(refusal(&config).contains("etcd has since begun another cluster"));
 }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use ferrod_config::{Config, InitialMember};
 use ferrod_env::{Disk, RealDisk};
-use ferrod_node::{DurableLog, OpenedLog, mark_newcomer};
+use ferrod_node::{DurableLog, Entry, EntryKind, OpenedLog, mark_newcomer};
+use ferrod_store::Store;
 use ferrod_wal::Identity;
 
 use super::origin;
@@ -43,7 +44,7 @@ pub(super) fn open_log(
             .map(drop)
             .map_err(|source| Error::system("create the log", source))?;
     }
-    let (log, opened) = DurableLog::open(disk, &dir.wal, options, None)
+    let (log, opened) = DurableLog::open_checked(disk, &dir.wal, options, None, is_known)
         .map_err(|source| of_node("read the log", source))?;
     if let Some(torn) = &opened.torn {
         tracing::warn!(tail = ?torn, "cut off the end of the log, which a crash had left incomplete");
@@ -52,6 +53,14 @@ pub(super) fn open_log(
         .with_helper_thread()
         .map_err(|source| Error::system("start a thread", source))?;
     Ok((log, opened))
+}
+
+/// Finds an entry of a newer version before the member has applied or written anything.
+fn is_known(entry: &Entry) -> bool {
+    match entry.kind {
+        EntryKind::Normal => Store::check_known(&entry.payload).is_ok(),
+        EntryKind::ConfChange => entry.change().is_some(),
+    }
 }
 
 pub(in super::super) fn log_options(config: &Config) -> ferrod_wal::WalOptions {

@@ -50,7 +50,7 @@ pub(in super::super) fn of_node(
 pub(in super::super) fn of_store(doing: &'static str, error: ferrod_store::Error) -> OpenError {
     let damaged = match &error {
         ferrod_store::Error::Storage(error) => Lmdb::is_damage(error),
-        ferrod_store::Error::Malformed { .. } => true,
+        ferrod_store::Error::Malformed { .. } => !error.is_from_newer_version(),
         ferrod_store::Error::Refused(_) | ferrod_store::Error::TooLong(_) => false,
     };
     open_error(doing, damaged, false, error)
@@ -104,6 +104,7 @@ fn open_error(
 fn log_is_damaged(error: &ferrod_node::Error) -> bool {
     use ferrod_node::{Error as E, LogError as L};
     match error {
+        E::Log(error) if error.is_from_newer_version() => false,
         E::Log(L::Wal(error)) => wal_is_damaged(error),
         E::Log(
             L::Membership(_)

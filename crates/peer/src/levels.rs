@@ -1,0 +1,56 @@
+//! The levels that members tell each other on each connection. A program below the level of the
+//! cluster is kept out, because it would apply the log in another way.
+
+use ferrod_proto::peer::{Levels, Refusal, refusal::Reason};
+use ferrod_store::Level;
+
+use super::context::PeerContext;
+use super::directory::Peer;
+
+/// The highest level that a member supports, by its hello or its welcome.
+pub(crate) fn supported(levels: Option<Levels>) -> Level {
+    Level(levels.unwrap_or_default().supported).max(Level::FIRST)
+}
+
+/// The highest level to which it agrees.
+fn offered(levels: Option<Levels>) -> Level {
+    Level(levels.unwrap_or_default().offered).clamp(Level::FIRST, supported(levels))
+}
+
+impl PeerContext {
+    /// The levels of this member.
+    pub(crate) fn levels(&self) -> Levels {
+        Levels {
+            supported: Level::SUPPORTED.0,
+            offered: self.directory.offered_level().0,
+        }
+    }
+
+    /// Notes the levels that a peer has told on a new connection, and checks them.
+    ///
+    /// # Errors
+    /// As [`PeerContext::check_level`].
+    pub(crate) fn meet_level(&self, peer: &Peer, levels: Option<Levels>) -> Result<(), Refusal> {
+        peer.set_offered_level(offered(levels));
+        self.check_level(peer, supported(levels))
+    }
+
+    /// Checks that a peer supports the level of the cluster, which may rise during a connection.
+    ///
+    /// # Errors
+    /// The refusal to send.
+    pub(crate) fn check_level(&self, peer: &Peer, supported: Level) -> Result<(), Refusal> {
+        let level = self.cluster.level();
+        if supported >= level {
+            return Ok(());
+        }
+        let text = format!(
+            "the cluster is at level {level}, and the program of member {} supports only level {supported}: it needs a newer version of ferrod",
+            peer.id
+        );
+        Err(Refusal {
+            cluster_level: level.0,
+            ..self.refusal(Reason::Version, text)
+        })
+    }
+}

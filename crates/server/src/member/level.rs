@@ -1,0 +1,136 @@
+//! Keeps the level of the cluster: the leader commits the lowest level that all members offer, and
+//! each member records it in its directory.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrod_node::{MemberId, Role, Term};
+use ferrod_store::Level;
+
+use super::data_dir::level_file;
+use crate::engine::Engine;
+
+/// Interval of checks while the level can rise.
+const INTERVAL: Duration = Duration::from_millis(100);
+/// Pause after a failure, which usually means a full disk or no quorum.
+const FAILURE_PAUSE: Duration = Duration::from_secs(5);
+
+/// Follows the level of the cluster.
+pub(super) struct LevelKeeper {
+    engine: Arc<Engine>,
+    member_dir: PathBuf,
+    /// The level in the directory; `None` before the first check.
+    recorded: Option<Level>,
+    /// The connected members that keep the level down, as last logged.
+    holding: Vec<MemberId>,
+}
+
+impl LevelKeeper {
+    /// Records the level with which the member starts.
+    pub(super) fn new(engine: Arc<Engine>, member_dir: PathBuf) -> LevelKeeper {
+        let (level, offered) = (engine.cluster.level(), engine.peers.offered_level());
+        engine
+            .metrics
+            .server
+            .supported_level
+            .set(Level::SUPPORTED.0.into());
+        if offered < level {
+            tracing::warn!(
+                "cluster-level" = level.0,
+                "max-cluster-level" = offered.0,
+                "the cluster is already above --max-cluster-level, and its level never falls"
+            );
+        }
+        let mut keeper = LevelKeeper {
+            engine,
+            member_dir,
+            recorded: None,
+            holding: Vec::new(),
+        };
+        keeper.record();
+        keeper
+    }
+
+    /// Runs until the cluster has the highest level that this program supports.
+    pub(super) async fn run(mut self) {
+        while self.recorded != Some(Level::SUPPORTED) {
+            let pause = if self.check().await {
+                INTERVAL
+            } else {
+                FAILURE_PAUSE
+            };
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Raises the level if that is due, and records it. Returns false after a failure.
+    pub(super) async fn check(&mut self) -> bool {
+        let soft = self.engine.node.status().soft;
+        let raised = match (soft.role == Role::Leader).then(|| self.next_level()) {
+            Some(Some(level)) => self.raise(level, soft.term).await,
+            _ => true,
+        };
+        self.record() && raised
+    }
+
+    /// The lowest level that the members offer, if all are connected and it is above that of the
+    /// cluster. Learners count, because they apply the log, too.
+    fn next_level(&mut self) -> Option<Level> {
+        let (engine, level) = (&self.engine, self.engine.cluster.level());
+        let offer = |id: &u64| match MemberId(*id) {
+            member if member == engine.member => Some((member, engine.peers.offered_level())),
+            member => Some((member, engine.peers.get(member)?.offered_level()?)),
+        };
+        let cluster = engine.cluster.load();
+        let offers: Vec<_> = cluster
+            .members
+            .present
+            .keys()
+            .map(offer)
+            .collect::<Option<_>>()?;
+        let holding = offers.iter().filter(|(_, offered)| *offered <= level);
+        let holding: Vec<_> = holding.map(|(member, _)| *member).collect();
+        if !holding.is_empty() && holding != self.holding && level < Level::SUPPORTED {
+            let members: Vec<_> = holding.iter().map(MemberId::to_string).collect();
+            tracing::info!(
+                "cluster-level" = level.0,
+                members = members.join(","),
+                "the cluster level stays, because members run an older version or have --max-cluster-level"
+            );
+        }
+        self.holding = holding;
+        let lowest = offers.iter().map(|(_, offered)| *offered).min();
+        lowest.filter(|lowest| *lowest > level)
+    }
+
+    async fn raise(&self, level: Level, term: Term) -> bool {
+        let proposed = self
+            .engine
+            .propose_in_term(term, level.to_request(), &Arc::default());
+        let is_raised = match proposed {
+            Ok(outcome) => matches!(outcome.await, Ok(Ok(_))),
+            Err(_) => false,
+        };
+        if !is_raised {
+            tracing::warn!(to = level.0, "failed to raise the cluster level");
+        }
+        is_raised
+    }
+
+    fn record(&mut self) -> bool {
+        let level = self.engine.cluster.level();
+        if self.recorded == Some(level) {
+            return true;
+        }
+        self.engine.metrics.server.cluster_level.set(level.0.into());
+        if let Err(error) = level_file::record(&self.member_dir, level) {
+            tracing::warn!(%error, "failed to record the cluster level in the data directory");
+            return false;
+        }
+        if let Some(from) = self.recorded.replace(level) {
+            tracing::info!(from = from.0, to = level.0, "raised the cluster level");
+        }
+        true
+    }
+}
