@@ -1,4 +1,4 @@
-//! ferrod and etcd cannot form one cluster. Both must log that.
+//! ferrod and etcd cannot form one cluster. Both must log that, and neither may harm the other's data.
 
 use std::path::{Path, PathBuf};
 
@@ -6,6 +6,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::clock::poll;
 use crate::harness::{Member, PATIENCE, Program, Setup, block_on};
+use crate::upgrade;
 
 /// Options of the suite.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -22,6 +23,10 @@ pub struct Options {
 pub fn run(options: &Options) -> Result<()> {
     let ferrod = Program::under_test(options.subject.as_deref())?;
     let etcd = Program::etcd()?;
+    upgrade::etcd::on_our_directory(&ferrod, &etcd)?;
+    println!("etcd stops at ferrod's directory");
+    upgrade::etcd::applies_the_level_entry(&etcd)?;
+    println!("etcd applies the entry that raises the level, to no effect");
     let folder = tempfile::tempdir()?;
     let running = Setup::new(etcd.clone(), &folder.path().join("etcd"))?.start()?;
     for state in ["new", "existing"] {

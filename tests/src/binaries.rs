@@ -90,6 +90,17 @@ pub fn etcd_3_6(program: &str) -> Result<PathBuf> {
     installed(folder.join(program), "etcd-3.6")
 }
 
+/// A program of the last release that knows no levels: `ferrod` or `ferroctl`.
+///
+/// # Errors
+/// When `cargo xtask install` has not built it here.
+pub fn released(program: &str) -> Result<PathBuf> {
+    installed(
+        target_dir().join("tools/released").join(program),
+        "released",
+    )
+}
+
 /// A program of other software: the one in the search path, or else that of the tool which
 /// `cargo xtask users` has installed.
 ///

@@ -7,7 +7,9 @@
 //! `cargo xtask bench --members 3 --only writers-failover` measures how long such clients wait.
 
 pub mod broken_link;
+pub mod given_up;
 pub mod leases;
+pub mod resets;
 pub(crate) mod writers;
 
 use std::path::PathBuf;

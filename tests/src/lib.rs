@@ -49,6 +49,7 @@ pub mod stopping;
 pub mod three_members;
 pub mod tls;
 pub mod unix_sockets;
+pub mod upgrade;
 pub mod upkeep;
 pub mod usage;
 pub mod users;

@@ -1,10 +1,13 @@
 //! The life of a cluster: real processes go through a random sequence of what an operator does.
-//! After each step clients write, and each member by itself is compared with a model.
+//! Clients write and watch meanwhile, and after each step each member by itself is compared with a
+//! model. The members reach each other with TLS, through proxies.
 //!
 //! Features that work alone fail in pairs, such as a member that is added after a restore. So the
 //! sequences prefer pairs of operations that have not followed each other yet. A new operation needs
 //! a variant in `operation.rs`, and a function in `operator.rs`.
 
+mod bystanders;
+mod certificates;
 mod model;
 mod operation;
 mod operator;
@@ -16,8 +19,8 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, bail};
 
 use crate::harness::{Program, run_test};
-pub use operation::Step;
-use operation::{Operation, Shape};
+use operation::Shape;
+pub use operation::{Operation, Step};
 use operator::Operator;
 pub use wrong_states::{
     a_lost_database_is_not_rebuilt_from_the_log, a_restored_database_does_not_overrule_the_cluster,
@@ -36,6 +39,10 @@ pub struct Options {
     /// Operations for each seed
     #[arg(long, default_value_t = 20)]
     pub steps: usize,
+    /// Operations to leave out: `upgrade` needs the last release, `migrate` etcd, `full-disk` the
+    /// right to mount
+    #[arg(long, value_delimiter = ',')]
+    pub without: Vec<Operation>,
     /// Runs these steps in place of random ones, as a failure has printed them
     #[arg(long, value_delimiter = ',')]
     pub replay: Vec<Step>,
@@ -53,7 +60,9 @@ pub fn run(options: &Options) -> Result<()> {
     if !options.replay.is_empty() {
         return live(&program, &options.replay);
     }
-    let possible = operation::possible_pairs();
+    let operations = Operation::all().filter(|operation| !options.without.contains(operation));
+    let operations: Vec<_> = operations.collect();
+    let possible = operation::possible_pairs(&operations);
     let mut covered = BTreeSet::new();
     for seed in options.seed
         ..options
@@ -63,7 +72,7 @@ pub fn run(options: &Options) -> Result<()> {
         if options.seeds.is_none() && covered == possible {
             break;
         }
-        let steps = operation::plan(seed, options.steps, &mut covered);
+        let steps = operation::plan(&operations, seed, options.steps, &mut covered);
         println!("seed {seed}: {}", list(&steps));
         if let Err(error) = live(&program, &steps) {
             println!("{error:#}\nlooking for a shorter sequence");
@@ -74,7 +83,7 @@ pub fn run(options: &Options) -> Result<()> {
             )));
         }
     }
-    for first in Operation::all() {
+    for first in operations {
         let next = covered.iter().filter(|(of, _)| *of == first);
         let next: Vec<String> = next.map(|(_, next)| next.to_string()).collect();
         println!("after {first}: {}", next.join(" "));
@@ -142,14 +151,16 @@ mod tests {
     #[test]
     fn the_plans_cover_all_possible_pairs() {
         let mut covered = BTreeSet::new();
-        for seed in 1..=24 {
+        let operations: Vec<_> = Operation::all().collect();
+        for seed in 1..=40 {
             assert!(operation::is_possible(&operation::plan(
+                &operations,
                 seed,
                 20,
                 &mut covered
             )));
         }
-        assert_eq!(covered, operation::possible_pairs());
+        assert_eq!(covered, operation::possible_pairs(&operations));
     }
 
     #[test]

@@ -51,11 +51,17 @@ impl Certificates {
     }
 }
 
-fn new_ca(name: &str) -> Result<Ca> {
+pub(crate) fn new_ca(name: &str) -> Result<Ca> {
     Ca::new(name).map_err(|error| anyhow!(error))
 }
 
-fn issue(ca: &Ca, purpose: Purpose, serial: u64, folder: &Path, name: &str) -> Result<KeyPair> {
+pub(crate) fn issue(
+    ca: &Ca,
+    purpose: Purpose,
+    serial: u64,
+    folder: &Path,
+    name: &str,
+) -> Result<KeyPair> {
     let issued = ca.issue(name, purpose, |params| {
         params.serial_number = Some(serial.into())
     });
@@ -175,7 +181,7 @@ pub fn both_on_one_address(ferrod: &Path) -> Result<()> {
 }
 
 /// Replaces a file in one step, as operators should: a half-written one would be refused.
-fn replace(path: &Path, content: &[u8]) -> Result<()> {
+pub(crate) fn replace(path: &Path, content: &[u8]) -> Result<()> {
     let new = path.with_extension("new");
     std::fs::write(&new, content)?;
     Ok(std::fs::rename(new, path)?)
@@ -183,7 +189,13 @@ fn replace(path: &Path, content: &[u8]) -> Result<()> {
 
 /// Two files cannot change in one step. In between the server keeps the old ones, because the new
 /// key fits no certificate.
-fn replace_pair(ca: &Ca, purpose: Purpose, serial: u64, folder: &Path, name: &str) -> Result<()> {
+pub(crate) fn replace_pair(
+    ca: &Ca,
+    purpose: Purpose,
+    serial: u64,
+    folder: &Path,
+    name: &str,
+) -> Result<()> {
     let new = folder.join("new");
     std::fs::create_dir_all(&new)?;
     let KeyPair { cert, key } = issue(ca, purpose, serial, &new, name)?;

@@ -9,7 +9,7 @@ use ferrod_tests::harness::{Program, Setup};
 use ferrod_tests::{
     answers, authorization, backups, bad_input, corruption_check, crash, damage, dashboard,
     directories, discovery, failover, gateway, large_responses, life_cycle, limits, locks, metrics,
-    operation, proxies, starting, stopping, three_members, tls, unix_sockets, upkeep,
+    operation, proxies, starting, stopping, three_members, tls, unix_sockets, upgrade, upkeep,
 };
 
 const FERROD: &str = env!("CARGO_BIN_EXE_ferrod-under-test");
@@ -348,6 +348,37 @@ fn three_members_agree_and_survive_the_loss_of_one() {
 #[test]
 fn a_follower_loses_no_write_when_its_connections_break() {
     failover::broken_link::loses_no_write(FERROD.as_ref()).unwrap();
+}
+
+/// The long election timeout keeps a busy machine from causing an election.
+///
+/// covers: N-15
+#[test]
+fn reset_connections_depose_no_leader() {
+    let options = failover::resets::Options {
+        resets: 10,
+        election_timeout: 3000,
+        subject: Some(FERROD.into()),
+    };
+    failover::resets::run(&options).unwrap();
+}
+
+/// covers: N-16
+#[test]
+fn a_request_that_was_given_up_is_never_sent() {
+    failover::given_up::is_never_sent(FERROD.as_ref()).unwrap();
+}
+
+/// covers: P-16
+#[test]
+fn the_level_rises_when_all_members_agree() {
+    upgrade::levels::rises_when_all_agree(FERROD.as_ref()).unwrap();
+}
+
+/// covers: P-14
+#[test]
+fn data_of_a_newer_version_stop_a_member() {
+    upgrade::newer_data::stops_the_member(FERROD.as_ref()).unwrap();
 }
 
 /// covers: P-L-04

@@ -327,7 +327,7 @@ fn fill(member: &Member, keys: usize) -> Result<()> {
 }
 
 /// Returns the content of all files in a folder.
-fn contents(folder: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
+pub(crate) fn contents(folder: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
     let mut all = BTreeMap::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
@@ -358,7 +358,7 @@ impl SmallDisk {
     }
 
     /// Leaves no room for anything.
-    fn fill(&self) -> Result<()> {
+    pub(crate) fn fill(&self) -> Result<()> {
         const BLOCK: [u8; 4096] = [1; 4096];
         let mut options = std::fs::OpenOptions::new();
         let mut ballast = options.create(true).append(true).open(self.ballast())?;
@@ -372,7 +372,7 @@ impl SmallDisk {
     }
 
     /// Deletes the file that [`SmallDisk::fill`] has written.
-    fn empty(&self) -> Result<()> {
+    pub(crate) fn empty(&self) -> Result<()> {
         Ok(std::fs::remove_file(self.ballast())?)
     }
 

@@ -53,6 +53,7 @@ pub(crate) enum Kind {
     SlowDisk,
     Rejoin,
     Killed,
+    KilledBehindProxy,
     KilledBesideWriters,
     Moved,
 }
@@ -394,6 +395,7 @@ impl Scenario {
             Kind::SlowDisk => cluster::slow_disk(target).await,
             Kind::Rejoin => cluster::rejoin(target).await,
             Kind::Killed => cluster::killed(target).await,
+            Kind::KilledBehindProxy => cluster::killed_behind_proxy(target).await,
             Kind::KilledBesideWriters => cluster::killed_beside_writers(target).await,
             Kind::Moved => cluster::moved(target).await,
             Kind::SnapshotSave => backups::save(target, keys).await,

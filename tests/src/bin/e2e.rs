@@ -6,8 +6,8 @@ use clap::{Parser, Subcommand};
 use ferrod_tests::{
     backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage, dashboard,
     differential, directories, discovery, drill, failover, from_etcd, gateway, interop, judges,
-    kubernetes, life_cycle, members, neighbours, operation, pods, proxies, script, tls, upkeep,
-    users,
+    kubernetes, life_cycle, members, neighbours, operation, pods, proxies, script, tls, upgrade,
+    upkeep, users,
 };
 
 /// Whole processes against real etcd and real clients.
@@ -46,6 +46,10 @@ enum Suite {
     /// The leader is killed again and again, and clients at other members notice nothing but a
     /// short wait
     Failover(failover::Options),
+    /// Connections between members are reset again and again, and there is no election
+    Resets(failover::resets::Options),
+    /// A cluster of the last release is rolled forward and back while clients write
+    Upgrade(upgrade::Options),
     /// Backups and data directories of a real etcd become members of ferrod with the same content
     FromEtcd(from_etcd::Options),
     /// A random sequence of all that an operator does, with each member compared after each step
@@ -122,6 +126,8 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::Damage(options) => damage::run(&options),
         Suite::Dashboard(options) => dashboard::run(&options),
         Suite::Failover(options) => failover::run(&options),
+        Suite::Resets(options) => failover::resets::run(&options),
+        Suite::Upgrade(options) => upgrade::run(&options),
         Suite::FromEtcd(options) => from_etcd::run(&options),
         Suite::Operation => operation::run_on_etcd(),
         Suite::Tls(options) => tls::run(&options),

@@ -251,6 +251,13 @@ impl Cluster {
         logged.await.with_context(tail)
     }
 
+    /// Resets all connections between members that are behind proxies.
+    pub fn reset_connections(&self) {
+        self.members
+            .iter()
+            .for_each(|slot| slot.setup.reset_connections());
+    }
+
     /// The last lines that each member has logged.
     pub fn log_tail(&self, lines: usize) -> String {
         let tails = self.members.iter().map(|slot| slot.setup.log_tail(lines));

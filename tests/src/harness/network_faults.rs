@@ -121,6 +121,13 @@ impl NetworkFaults {
         Ok(faults)
     }
 
+    /// Stands in front of one member, and returns the address for the others.
+    pub(super) fn in_front_of(member: SocketAddr) -> Result<(Self, SocketAddr)> {
+        let proxy = Self::start(&member.ip().to_string(), vec![member], 0)?;
+        let address = proxy.addresses[0];
+        Ok((proxy, address))
+    }
+
     fn start(host: &str, members: Vec<SocketAddr>, seed: u64) -> Result<Self> {
         let listen = |_| {
             let listener = std::net::TcpListener::bind((host, 0))?;

@@ -6,14 +6,17 @@
 
 use std::ffi::OsString;
 use std::io::{BufRead, BufReader, Write};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
+use super::NetworkFaults;
 use super::{free_port, without_proxy};
 use crate::binaries;
 use crate::clock::now;
@@ -37,6 +40,7 @@ pub struct Program {
     launcher: Vec<OsString>,
     client_scheme: &'static str,
     peer_scheme: &'static str,
+    is_behind_proxy: bool,
 }
 
 impl Program {
@@ -49,7 +53,23 @@ impl Program {
             launcher: Vec::new(),
             client_scheme: "http",
             peer_scheme: "http",
+            is_behind_proxy: false,
         }
+    }
+
+    /// Another program with the same flags.
+    #[must_use]
+    pub fn binary(mut self, binary: impl Into<PathBuf>) -> Self {
+        self.binary = binary.into();
+        self
+    }
+
+    /// Gives each member a proxy of its own, by which the others reach it. It also accepts
+    /// connections while the member is down, and then resets them.
+    #[must_use]
+    pub fn behind_proxy(mut self) -> Self {
+        self.is_behind_proxy = true;
+        self
     }
 
     /// The program that a suite was asked to test; ferrod if none was named.
@@ -136,6 +156,8 @@ pub struct Setup {
     /// The address that the other members use, if it differs from the one on which the member
     /// listens.
     advertised_peer_url: Option<String>,
+    /// The proxy at that address, if the program has one for each member.
+    proxy: Option<Arc<NetworkFaults>>,
     /// The other members of the new cluster, each as `name=url`.
     others: Vec<String>,
     /// The flags by which it finds the members, instead of `others`.
@@ -162,7 +184,7 @@ impl Setup {
     /// As [`Setup::new`].
     pub fn named(name: &str, program: impl Into<Program>, dir: &Path) -> Result<Self> {
         std::fs::create_dir_all(dir).with_context(|| format!("create {}", dir.display()))?;
-        Ok(Self {
+        let setup = Self {
             program: program.into(),
             dir: dir.to_owned(),
             name: name.to_owned(),
@@ -170,11 +192,21 @@ impl Setup {
             client_port: free_port()?,
             peer_port: free_port()?,
             advertised_peer_url: None,
+            proxy: None,
             others: Vec::new(),
             discovery: Vec::new(),
             namespace: None,
             failpoint_port: free_port()?,
             has_failpoints: false,
+        };
+        if !setup.program.is_behind_proxy {
+            return Ok(setup);
+        }
+        let (proxy, address) =
+            NetworkFaults::in_front_of(SocketAddr::new(setup.host.parse()?, setup.peer_port))?;
+        Ok(Self {
+            proxy: Some(Arc::new(proxy)),
+            ..setup.advertise(address)
         })
     }
 
@@ -294,8 +326,19 @@ impl Setup {
 
     /// The member as `--initial-cluster` lists it.
     pub fn name_and_url(&self) -> String {
-        let url = self.advertised_peer_url.clone();
-        format!("{}={}", self.name, url.unwrap_or_else(|| self.peer_url()))
+        format!("{}={}", self.name, self.advertised_url())
+    }
+
+    /// Where the other members reach it.
+    pub fn advertised_url(&self) -> String {
+        self.advertised_peer_url
+            .clone()
+            .unwrap_or_else(|| self.peer_url())
+    }
+
+    /// Resets the connections that the others have opened to it, if it is behind a proxy.
+    pub fn reset_connections(&self) {
+        self.proxy.iter().for_each(|proxy| proxy.break_all());
     }
 
     /// All members of the new cluster, as `--initial-cluster` has them.

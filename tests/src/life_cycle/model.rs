@@ -8,9 +8,9 @@ use bytes::Bytes;
 use ferrod_client::proto::authpb::{Permission, permission};
 use ferrod_client::proto::{
     AuthUserAddRequest, CompactionRequest, EventType, KeyValue, PutRequest, RangeRequest,
-    WatchCreateRequest,
+    WatchCreateRequest, WatchResponse,
 };
-use ferrod_client::{Client, Config, Credentials, KeyRange};
+use ferrod_client::{Client, Config, Credentials, KeyRange, Watcher};
 use ferrod_proto::ApiError;
 
 use crate::authorization::password_of;
@@ -19,11 +19,11 @@ use crate::harness::{self, PATIENCE};
 /// Number of different keys, so that they are overwritten and deleted, too.
 const KEYS: u8 = 12;
 /// No lease expires during a test.
-const TTL: i64 = 100_000;
+pub(super) const TTL: i64 = 100_000;
 const ROOT: &str = "root";
 
 /// One change of a key: revision, key, and the value unless it was deleted.
-type Change = (i64, Bytes, Option<Bytes>);
+pub(super) type Change = (i64, Bytes, Option<Bytes>);
 
 /// The state of a cluster.
 #[derive(Debug, Clone)]
@@ -56,10 +56,27 @@ impl Model {
 
     /// A client of one member, with all rights.
     pub(super) async fn connect(&self, endpoint: &str) -> Result<Client> {
-        self.connect_as(endpoint, ROOT).await
+        self.connect_to_all(&[endpoint.to_owned()]).await
     }
 
-    async fn connect_as(&self, endpoint: &str, user: &str) -> Result<Client> {
+    /// A client of several members, with all rights.
+    pub(super) async fn connect_to_all(&self, endpoints: &[String]) -> Result<Client> {
+        self.connect_as(endpoints, ROOT).await
+    }
+
+    pub(super) fn revision(&self) -> i64 {
+        self.revision
+    }
+
+    /// Adds changes of others, which have left no key behind.
+    pub(super) fn add_history(&mut self, changes: Vec<Change>) {
+        self.revision = changes
+            .last()
+            .map_or(self.revision, |(revision, ..)| *revision);
+        self.history.extend(changes);
+    }
+
+    async fn connect_as(&self, endpoints: &[String], user: &str) -> Result<Client> {
         let credentials = self.has_auth.then(|| Credentials::Password {
             name: user.to_owned(),
             password: password_of(user),
@@ -68,7 +85,7 @@ impl Model {
             credentials,
             dial_timeout: PATIENCE,
             call_timeout: Some(PATIENCE),
-            ..Config::new([endpoint])
+            ..Config::new(endpoints)
         };
         Client::connect(config)
             .await
@@ -236,7 +253,7 @@ impl Model {
             .last()
             .filter(|user| self.has_auth && *user != ROOT)
         {
-            let client = self.connect_as(endpoint, user).await?;
+            let client = self.connect_as(&[endpoint.to_owned()], user).await?;
             client
                 .get(KeyRange::single(user.clone()))
                 .await
@@ -279,26 +296,38 @@ impl Model {
         let Some((first, ..)) = self.history.first() else {
             return Ok(Vec::new());
         };
-        let (key, range_end) = KeyRange::all().into_parts();
-        let mut watcher = client.watch(WatchCreateRequest {
-            key,
-            range_end,
-            start_revision: *first,
-            ..WatchCreateRequest::default()
-        });
+        let mut watcher = Model::watch_from(client, *first);
         let mut history: Vec<Change> = Vec::new();
         while history
             .last()
             .is_none_or(|(last, ..)| *last < self.revision)
         {
-            for event in watcher.next().await.context("the watch has ended")??.events {
-                let is_put = event.r#type() == EventType::Put;
-                let row = event.kv.context("an event has a key")?;
-                history.push((row.mod_revision, row.key, is_put.then_some(row.value)));
-            }
+            history.extend(changes_in(
+                watcher.next().await.context("the watch has ended")??,
+            )?);
         }
         Ok(history)
     }
+
+    /// Watches all keys.
+    pub(super) fn watch_from(client: &Client, start_revision: i64) -> Watcher {
+        let (key, range_end) = KeyRange::all().into_parts();
+        client.watch(WatchCreateRequest {
+            key,
+            range_end,
+            start_revision,
+            ..WatchCreateRequest::default()
+        })
+    }
+}
+
+pub(super) fn changes_in(response: WatchResponse) -> Result<Vec<Change>> {
+    let changes = response.events.into_iter().map(|event| {
+        let is_put = event.r#type() == EventType::Put;
+        let row = event.kv.context("an event has a key")?;
+        Ok((row.mod_revision, row.key, is_put.then_some(row.value)))
+    });
+    changes.collect()
 }
 
 fn same<T: PartialEq + Debug>(what: &str, found: T, expected: T) -> Result<()> {

@@ -11,7 +11,7 @@ const MEMBERS_MAX: usize = 4;
 
 /// Something that an operator does, or that happens to one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
-pub(super) enum Operation {
+pub enum Operation {
     /// Saves a backup, which later restores use.
     Backup,
     /// Gives up the cluster, and restores the backup on a single member.
@@ -20,6 +20,11 @@ pub(super) enum Operation {
     RestoreOnAll,
     /// The same, but one of them first starts with other data, and must be refused.
     RestoreUnequally,
+    /// Gives up the cluster, lets three members of etcd serve the backup, and migrates them.
+    Migrate,
+    /// Gives up the cluster, lets three members of the last release serve the backup, and upgrades
+    /// them one by one. Half of the time a flag then holds the level.
+    Upgrade,
     /// Adds a voter.
     AddVoter,
     /// Adds a learner, and promotes it.
@@ -36,6 +41,12 @@ pub(super) enum Operation {
     DamageDatabase,
     /// The database of a member disappears, and its log stays.
     LoseDatabase,
+    /// A member starts on a full disk, and later gets space.
+    FullDisk,
+    /// All connections between members are reset.
+    ResetConnections,
+    /// The members get certificates of a new CA while they run.
+    NewCertificates,
     /// A member is killed, and started again.
     Kill,
     /// All members are killed, and started again.
@@ -74,6 +85,24 @@ impl Operation {
     pub(super) fn all() -> impl Iterator<Item = Operation> {
         Operation::value_variants().iter().copied()
     }
+
+    /// Whether other clients write and watch meanwhile. They do not if acknowledged writes may be
+    /// lost, if their way of logging in changes, or if the model must know the state at a moment.
+    pub(super) fn has_bystanders(self) -> bool {
+        use Operation as O;
+        !matches!(
+            self,
+            O::Backup
+                | O::RestoreOnOne
+                | O::RestoreOnAll
+                | O::RestoreUnequally
+                | O::Migrate
+                | O::Upgrade
+                | O::ForceNewCluster
+                | O::AuthOn
+                | O::AuthOff
+        )
+    }
 }
 
 impl Shape {
@@ -97,7 +126,7 @@ impl Shape {
                 ..self
             }),
             O::RestoreOnOne => Some(restored(1)),
-            O::RestoreOnAll | O::RestoreUnequally => Some(restored(3)),
+            O::RestoreOnAll | O::RestoreUnequally | O::Migrate | O::Upgrade => Some(restored(3)),
             O::AddVoter | O::AddLearner => {
                 (self.members < MEMBERS_MAX).then(|| with(self.members + 1))
             }
@@ -108,6 +137,8 @@ impl Shape {
                 (self.members >= 3).then_some(self)
             }
             O::Kill | O::KillAll | O::Restart | O::Compact | O::Defragment => Some(self),
+            O::FullDisk | O::NewCertificates => Some(self),
+            O::ResetConnections => (self.members > 1).then_some(self),
             O::AuthOn => (!self.has_auth).then_some(Shape {
                 has_auth: true,
                 ..self
@@ -119,8 +150,10 @@ impl Shape {
         }
     }
 
-    fn successors(self) -> impl Iterator<Item = (Operation, Shape)> {
-        Operation::all().filter_map(move |operation| Some((operation, self.after(operation)?)))
+    fn successors(self, operations: &[Operation]) -> impl Iterator<Item = (Operation, Shape)> {
+        operations
+            .iter()
+            .filter_map(move |operation| Some((*operation, self.after(*operation)?)))
     }
 }
 
@@ -130,15 +163,18 @@ pub(super) fn is_possible(steps: &[Step]) -> bool {
     operations.try_fold(Shape::FIRST, Shape::after).is_some()
 }
 
-/// All pairs that some sequence contains.
-pub(super) fn possible_pairs() -> BTreeSet<Pair> {
+/// All pairs that some sequence of these operations contains.
+pub(super) fn possible_pairs(operations: &[Operation]) -> BTreeSet<Pair> {
     let (mut seen, mut unseen, mut pairs) = (BTreeSet::new(), vec![Shape::FIRST], BTreeSet::new());
     while let Some(shape) = unseen.pop() {
         if !seen.insert(shape) {
             continue;
         }
-        for (first, next) in shape.successors() {
-            pairs.extend(next.successors().map(|(second, _)| (first, second)));
+        for (first, next) in shape.successors(operations) {
+            pairs.extend(
+                next.successors(operations)
+                    .map(|(second, _)| (first, second)),
+            );
             unseen.push(next);
         }
     }
@@ -146,21 +182,25 @@ pub(super) fn possible_pairs() -> BTreeSet<Pair> {
 }
 
 /// Draws a sequence that prefers pairs which are not covered, and adds its pairs to them.
-pub(super) fn plan(seed: u64, count: usize, covered: &mut BTreeSet<Pair>) -> Vec<Step> {
+pub(super) fn plan(
+    operations: &[Operation],
+    seed: u64,
+    count: usize,
+    covered: &mut BTreeSet<Pair>,
+) -> Vec<Step> {
     let mut rng = fastrand::Rng::with_seed(seed);
     let (mut shape, mut steps) = (Shape::FIRST, Vec::<Step>::new());
     for _ in 0..count {
         let last = steps.last().map(|step| step.operation);
-        let mut candidates: Vec<_> = shape.successors().collect();
+        let mut candidates: Vec<_> = shape.successors(operations).collect();
         rng.shuffle(&mut candidates);
         let distance = |(operation, after): &(Operation, Shape)| match last {
             Some(last) if !covered.contains(&(last, *operation)) => 0,
-            _ => steps_to_new_pair((*operation, *after), covered),
+            _ => steps_to_new_pair(operations, (*operation, *after), covered),
         };
-        let (operation, after) = candidates
-            .into_iter()
-            .min_by_key(distance)
-            .expect("a backup is always possible");
+        let Some((operation, after)) = candidates.into_iter().min_by_key(distance) else {
+            break;
+        };
         covered.extend(last.map(|last| (last, operation)));
         steps.push(Step {
             operation,
@@ -172,10 +212,14 @@ pub(super) fn plan(seed: u64, count: usize, covered: &mut BTreeSet<Pair>) -> Vec
 }
 
 /// The fewest steps after an operation that end with a pair which is not covered.
-fn steps_to_new_pair(from: (Operation, Shape), covered: &BTreeSet<Pair>) -> usize {
+fn steps_to_new_pair(
+    operations: &[Operation],
+    from: (Operation, Shape),
+    covered: &BTreeSet<Pair>,
+) -> usize {
     let (mut seen, mut queue) = (BTreeSet::from([from]), VecDeque::from([(from, 1)]));
     while let Some(((last, shape), steps)) = queue.pop_front() {
-        for next in shape.successors() {
+        for next in shape.successors(operations) {
             if !covered.contains(&(last, next.0)) {
                 return steps;
             }

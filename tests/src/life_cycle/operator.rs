@@ -1,5 +1,8 @@
 //! Carries out operations on real processes.
 
+mod full_disk;
+mod other_programs;
+
 use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -8,6 +11,8 @@ use anyhow::{Context, Result, ensure};
 use ferrod_client::{Client, KeyRange};
 use ferrod_proto::ApiError;
 
+use super::bystanders::Bystanders;
+use super::certificates::PeerCertificates;
 use super::model::Model;
 use super::operation::{Operation, Step};
 use crate::clock::poll;
@@ -18,6 +23,7 @@ use crate::harness::{Cluster, PATIENCE, Program, Setup};
 pub(super) struct Operator {
     program: Program,
     folder: PathBuf,
+    certificates: PeerCertificates,
     pub(super) cluster: Cluster,
     pub(super) model: Model,
     /// The model at the time of the backup.
@@ -36,12 +42,15 @@ impl Operator {
         let program = program
             .clone()
             .flag("--strict-reconfig-check=false")
-            .flag("--bcrypt-cost=4");
+            .flag("--bcrypt-cost=4")
+            .behind_proxy();
+        let (certificates, program) = PeerCertificates::new(&folder.join("certificates"), program)?;
         let cluster = Cluster::start(program.clone(), &folder.join("first"), members).await?;
         let model = Model::begin(&cluster.setup(0).endpoint()).await?;
         let mut operator = Operator {
             program,
             folder: folder.to_owned(),
+            certificates,
             cluster,
             saved: model.clone(),
             model,
@@ -55,7 +64,23 @@ impl Operator {
     /// Carries out an operation, writes, and compares each member with the model.
     pub(super) async fn take(&mut self, step: Step) -> Result<()> {
         let member = usize::from(step.choice) % self.cluster.members().len();
+        let endpoints = self
+            .cluster
+            .members()
+            .map(|member| self.cluster.setup(member).endpoint());
+        let bystanders = match step.operation.has_bystanders() {
+            true => Some(Bystanders::begin(&self.model, &Vec::from_iter(endpoints)).await?),
+            false => None,
+        };
         self.carry_out(step, member).await?;
+        if let Some(bystanders) = bystanders {
+            self.wait_for_leader().await?;
+            let client = self.client(0).await?;
+            bystanders
+                .end(&mut self.model, &client)
+                .await
+                .context("the clients meanwhile")?;
+        }
         self.write_and_check(step.choice).await
     }
 
@@ -95,6 +120,19 @@ impl Operator {
             Operation::RestoreOnOne => self.restore(1).await,
             Operation::RestoreOnAll => self.restore(3).await,
             Operation::RestoreUnequally => self.restore_unequally(step.choice).await,
+            Operation::Migrate => self.migrate().await,
+            Operation::Upgrade => self.upgrade(step.choice).await,
+            Operation::FullDisk => self.fill_disk(member).await,
+            Operation::ResetConnections => {
+                self.cluster.reset_connections();
+                Ok(())
+            }
+            Operation::NewCertificates => {
+                self.certificates.renew()?;
+                // Only new connections use them.
+                self.cluster.reset_connections();
+                Ok(())
+            }
             Operation::AddVoter => self.add(member, false).await,
             Operation::AddLearner => self.add(member, true).await,
             Operation::Remove => self.remove(member, false).await,
@@ -237,7 +275,7 @@ impl Operator {
         let client = self.client(through).await?;
         let new = self.cluster.prepare_joining()?;
         let added = client
-            .member_add(vec![self.cluster.setup(new).peer_url()], is_learner)
+            .member_add(vec![self.cluster.setup(new).advertised_url()], is_learner)
             .await?;
         let id = added.member.context("the new member")?.id;
         self.cluster.restart(new).await?;
@@ -328,24 +366,40 @@ pub(super) fn remove_database(setup: &Setup) -> Result<()> {
 
 /// Runs `ferroctl snapshot restore` for a member that does not run yet.
 pub(super) async fn restore(backup: &Path, member: &Setup, flags: &[&str]) -> Result<()> {
-    let mut words = ["ferroctl", "snapshot", "restore"]
-        .map(str::to_owned)
-        .to_vec();
-    words.extend([
+    let flags = flags.iter().map(|flag| (*flag).to_owned());
+    ferroctl(
+        restore_words(backup, member)
+            .into_iter()
+            .chain(flags)
+            .collect(),
+    )
+    .await
+}
+
+/// The arguments with which ferroctl and etcdutl restore a member.
+fn restore_words(backup: &Path, member: &Setup) -> Vec<String> {
+    vec![
+        "snapshot".to_owned(),
+        "restore".to_owned(),
         backup.display().to_string(),
         format!("--name={}", member.name()),
         format!("--initial-cluster={}", member.initial_cluster()),
-        format!("--initial-advertise-peer-urls={}", member.peer_url()),
+        format!("--initial-advertise-peer-urls={}", member.advertised_url()),
         format!("--data-dir={}", member.data_dir().display()),
-    ]);
-    words.extend(flags.iter().map(|flag| (*flag).to_owned()));
-    let restoring = tokio::task::spawn_blocking(move || {
+    ]
+}
+
+async fn ferroctl(words: Vec<String>) -> Result<()> {
+    let running = tokio::task::spawn_blocking(move || {
         let (mut output, mut errors) = (Vec::new(), Vec::new());
         let terminal = ferrod_ctl::Terminal::new(std::io::empty(), &mut output, &mut errors);
-        let words = words.into_iter().map(Into::into);
+        let words = ["ferroctl".to_owned()]
+            .into_iter()
+            .chain(words)
+            .map(Into::into);
         let code = ferrod_ctl::run(words, ferrod_ctl::Environment::default(), terminal);
-        ensure!(code == 0, "restore: {}", String::from_utf8_lossy(&errors));
+        ensure!(code == 0, "ferroctl: {}", String::from_utf8_lossy(&errors));
         Ok(())
     });
-    restoring.await?
+    running.await?
 }

@@ -2,11 +2,12 @@
 
 mod promises;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ferrod_mvcc::HashKv;
-use ferrod_node::{PeerBody, PeerMessage, Role, SoftState, Term};
+use ferrod_node::{EntryKind, Forward, PeerBody, PeerMessage, Role, SoftState, Term};
 use ferrod_proto::mvccpb::KeyValue;
+use ferrod_store::Store;
 use ferrod_watch::{EventBatch, EventKind};
 use prost::Message;
 
@@ -41,6 +42,8 @@ pub(super) struct Invariants {
     hashes: BTreeMap<(Hashed, i64, i64), u32>,
     /// Which index carried which request.
     requests: BTreeMap<u64, u64>,
+    /// Requests whose callers have given up.
+    withdrawn: BTreeSet<u64>,
     pub(super) timeline: Timeline,
 }
 
@@ -81,6 +84,9 @@ impl Invariants {
         recovering: bool,
     ) -> Result<(), Violation> {
         self.promises.sent(message, recovering)?;
+        if let PeerBody::Propose(forward) = &message.body {
+            return self.forwarded(forward);
+        }
         let PeerBody::Append { entries, .. } = &message.body else {
             return Ok(());
         };
@@ -93,6 +99,29 @@ impl Invariants {
             }
         }
         Ok(())
+    }
+
+    /// Notes that the caller of a request has given up.
+    pub(super) fn withdrawn(&mut self, request: u64) {
+        self.withdrawn.insert(request);
+    }
+
+    /// No request is sent after its caller has given up.
+    ///
+    /// covers: N-16
+    fn forwarded(&self, forward: &Forward) -> Result<(), Violation> {
+        let requests = forward
+            .proposals
+            .iter()
+            .filter(|(kind, _)| *kind == EntryKind::Normal);
+        let mut requests = requests.filter_map(|(_, payload)| Store::decode(payload.clone()).ok());
+        match requests.find(|request| self.withdrawn.contains(&request.id)) {
+            None => Ok(()),
+            Some(request) => Err(Violation::new(
+                "N-16",
+                format!("{request:?} is sent after it was withdrawn"),
+            )),
+        }
     }
 
     /// Checks an applied entry: it must be the same on all members and have the same result, and

@@ -55,6 +55,10 @@ pub(super) struct Plan {
     pub(super) drift_ppm_max: i32,
     /// Whether clients have users, whose rights change.
     pub(super) has_users: bool,
+    /// Whether the first members were restored from a backup, whose keys are in no log.
+    pub(super) is_restored: bool,
+    /// Whether some clients give up a call after a few milliseconds.
+    pub(super) has_impatient_clients: bool,
 }
 
 /// A kind of trouble.
@@ -108,6 +112,11 @@ pub(super) enum Trouble {
     Transfer,
     /// A process dies, or two do, and what is on their disks is not what they wrote.
     Damage,
+    /// The connections of a member are reset, and new ones accepted at once. Now and then a peer
+    /// takes it for dead all the same.
+    ///
+    /// covers: N-15
+    Reset,
 }
 
 const ALL: [Trouble; 18] = [
@@ -147,7 +156,7 @@ impl Plan {
             uncallable: (rng.u8(0..6) == 0).then(|| rng.u64(1..=members)),
             troubles_last: ms(rng.u64(10_000..40_000)),
             trouble_every: ms(rng.u64(300..4_000)),
-            troubles: troubles(&mut rng),
+            troubles: troubles(&mut rng, seed),
             operates_every: rng.bool().then(|| ms(rng.u64(200..4_000))),
             links: links(&mut rng, value_bytes_max),
             value_bytes_max,
@@ -162,20 +171,24 @@ impl Plan {
             cached_entry_bytes_max: 1 << rng.u32(10..22),
             apply_here_max: [0, 0, 4][rng.usize(0..3)],
             drift_ppm_max: [0, 1_000, 100_000][rng.usize(0..3)],
-            // Not drawn, so that all other seeds keep their meaning. None of those that failed
-            // before is among these.
+            // These are not drawn, so that all other seeds keep their meaning.
             has_users: seed % 3 == 2,
+            is_restored: seed % 5 == 3,
+            has_impatient_clients: seed % 7 < 2,
         }
     }
 }
 
-fn troubles(rng: &mut Rng) -> Vec<Trouble> {
+fn troubles(rng: &mut Rng, seed: u64) -> Vec<Trouble> {
     let mut chosen: Vec<_> = ALL
         .iter()
         .flat_map(|trouble| std::iter::repeat_n(*trouble, rng.usize(0..4)))
         .collect();
     if chosen.is_empty() {
         chosen.push(Trouble::Kill);
+    }
+    if seed % 4 == 1 {
+        chosen.extend(vec![Trouble::Reset; chosen.len().div_ceil(3)]);
     }
     chosen
 }

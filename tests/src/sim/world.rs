@@ -12,6 +12,7 @@ mod finish;
 mod heal;
 mod members;
 mod membership;
+mod restore;
 mod states;
 mod subscribers;
 mod troubles;
@@ -208,6 +209,9 @@ impl World {
             .map(|id| to_conf_change(0, &MemberChange::Add(membership::member(id, false))))
             .collect();
         let options = process::wal_options(&self.plan);
+        if self.plan.is_restored {
+            self.restore();
+        }
         for id in 1..=self.plan.members {
             self.hosts[&id].create_log(options, &initial, &mut self.rng);
             let at = self.draw(0, 50);

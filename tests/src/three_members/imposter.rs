@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_proto::etcdserverpb::MemberListRequest;
+use ferrod_proto::peer::Levels;
 use ferrod_proto::peer::envelope::Content;
 use ferrod_proto::peer::message::Body;
 use ferrod_proto::peer::peer_client::PeerClient;
 use ferrod_proto::peer::{
     self, Envelope, Hello, Incarnation, Lane, Message, Messages, refusal::Reason, reply,
 };
+use ferrod_store::Level;
 use prost::Message as _;
 use tokio_stream::StreamExt;
 
@@ -33,6 +35,10 @@ pub(super) async fn is_refused(members: &Cluster) -> Result<()> {
     let (cluster, to) = identity(target).await?;
     let (_, from) = identity(other).await?;
     let honest = Hello {
+        levels: Some(Levels {
+            supported: Level::SUPPORTED.0,
+            offered: Level::SUPPORTED.0,
+        }),
         cluster,
         from,
         to,

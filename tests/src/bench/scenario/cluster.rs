@@ -4,7 +4,7 @@ mod failover;
 mod rejoin;
 mod slow_disk;
 
-pub(super) use failover::{killed, killed_beside_writers, moved};
+pub(super) use failover::{killed, killed_behind_proxy, killed_beside_writers, moved};
 pub(super) use rejoin::rejoin;
 pub(super) use slow_disk::slow_disk;
 
@@ -93,6 +93,14 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         value_len: 256,
         kind: Kind::Killed,
         demands: &[("p99", below(2_500.0, 300.0))],
+    },
+    Scenario {
+        name: "proxied-failover",
+        work: "leader killed behind a proxy that still accepts connections: until the first put",
+        keys: 0,
+        value_len: 256,
+        kind: Kind::KilledBehindProxy,
+        demands: &[("p99", at_most(0.5, 0.2))],
     },
     Scenario {
         name: "writers-failover",

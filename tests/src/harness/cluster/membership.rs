@@ -23,7 +23,7 @@ impl Cluster {
     pub async fn add(&mut self, through: usize, is_learner: bool) -> Result<u64> {
         let joining = self.prepare_joining()?;
         let request = MemberAddRequest {
-            peer_urls: vec![self.setup(joining).peer_url()],
+            peer_urls: vec![self.setup(joining).advertised_url()],
             is_learner,
         };
         let client = self.client(through).await?;

@@ -74,7 +74,11 @@ impl World {
         self.calls.insert(number, call);
         let at = self.draw_in(Duration::from_micros(30)..Duration::from_millis(2));
         self.plan_at(at, Event::Arrive(number));
-        self.plan_at(self.now + PATIENCE, Event::GiveUp(number));
+        let at = match self.plan.has_impatient_clients && number.is_multiple_of(5) {
+            true => self.draw(1, 300),
+            false => self.now + PATIENCE,
+        };
+        self.plan_at(at, Event::GiveUp(number));
     }
 
     pub(super) fn arrive(&mut self, number: u64) -> Judged {
@@ -300,7 +304,21 @@ impl World {
         Ok(())
     }
 
+    /// As the server does, the member withdraws what it has proposed for the call.
     pub(super) fn give_up(&mut self, number: u64) -> Judged {
+        let Some(id) = self.calls.get(&number).map(|call| call.host) else {
+            return Ok(());
+        };
+        if let Some(process) = self.running(id)
+            && let Some((&request, _)) = process
+                .waiters
+                .iter()
+                .find(|(_, waiter)| **waiter == Waiter::Call(number))
+        {
+            process.executor.handle().withdraw(ProposalId(request));
+            self.invariants.withdrawn(request);
+            self.wake_node(id, self.now);
+        }
         self.conclude(number, Reply::Heard(Outcome::Unknown));
         Ok(())
     }

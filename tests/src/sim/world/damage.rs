@@ -55,11 +55,16 @@ impl World {
         voters >= RECOVERY_VOTERS_MIN && doubted < (voters - 1) / 2
     }
 
-    /// All that was applied is gone. The log may still have it from the beginning.
+    /// All that was applied is gone. The log may still have it from the beginning, unless that was a
+    /// restore, which the server knows from the file `origin`.
     fn lose_backend(&mut self, id: u64) -> Option<Damage> {
         let host = self.hosts.get_mut(&id)?;
         host.backend = Arc::new(Memory::new());
-        Some(Damage::Possible)
+        Some(if self.plan.is_restored {
+            Damage::Found
+        } else {
+            Damage::Possible
+        })
     }
 
     /// Flips a bit of the log, or cuts or removes a segment. Damage that no start could detect is

@@ -537,7 +537,10 @@ impl World {
                     self.network.lose_inbound(id);
                 }
                 self.invariants.started(id, term, vote)?;
-                self.invariants.state(id, began)?;
+                // A member that waits for its snapshot has not begun with the backup.
+                if !self.plan.is_restored || began.revision > 1 {
+                    self.invariants.state(id, began)?;
+                }
             }
             Err(_) if host.disk.is_dead() => return self.doomed(id),
             // A recovering member needs space for a new log, and another one after several crashes,

@@ -96,6 +96,7 @@ impl World {
             }
             Trouble::DiskError => self.break_disk(id),
             Trouble::CommitError => self.break_commit(id),
+            Trouble::Reset => self.reset(id),
             Trouble::Drift => self.drift(),
             Trouble::Transfer => self.transfer(id),
             Trouble::Damage => {
@@ -198,6 +199,33 @@ impl World {
                 let peers = ids.iter().filter(|peer| *peer != id);
                 peers.for_each(|peer| handle.connected(MemberId(*peer)));
                 self.wake_node(*id, now);
+            }
+        }
+    }
+
+    fn reset(&mut self, id: u64) {
+        self.network.lose_inbound(id);
+        let peers: Vec<u64> = self
+            .hosts
+            .keys()
+            .copied()
+            .filter(|peer| *peer != id)
+            .collect();
+        for peer in peers {
+            self.network.lose_inbound(peer);
+            let is_suspected = self.rng.u8(0..3) == 0;
+            for (one, other) in [(id, peer), (peer, id)] {
+                let Some(process) = self.running(one) else {
+                    continue;
+                };
+                let (handle, other) = (process.executor.handle(), MemberId(other));
+                handle.unreachable(other);
+                if is_suspected {
+                    handle.disconnected(other);
+                }
+                handle.reachable(other);
+                handle.connected(other);
+                self.wake_node(one, self.now);
             }
         }
     }

@@ -15,6 +15,7 @@ use crate::bench::requests::Puts;
 use crate::bench::target::Target;
 use crate::clock::now;
 use crate::failover::kill_leaders;
+use crate::harness::{Cluster, Program};
 
 /// Interval of puts at each remaining member, whether or not earlier ones have succeeded.
 const PROBE_EVERY: Duration = Duration::from_millis(5);
@@ -41,6 +42,18 @@ pub(crate) async fn killed(target: &mut Target) -> Result<Vec<Measure>> {
         target.cluster.wait_in_step().await?;
     }
     Ok(measures(&waits))
+}
+
+/// The same for members behind proxies, which go on accepting connections for a dead one.
+pub(crate) async fn killed_behind_proxy(target: &mut Target) -> Result<Vec<Measure>> {
+    let program = Program::new(&target.binary).behind_proxy();
+    target.cluster = Cluster::new(
+        program,
+        &target.folder().join("proxied"),
+        target.size.members,
+    )?;
+    target.cluster.start_all().await?;
+    killed(target).await
 }
 
 /// Waits in microseconds, one for each kill.
