@@ -125,7 +125,9 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         marker().write(dir.path()).unwrap();
         let whole = fs::read(RecoveryMarker::path(dir.path())).unwrap();
-        for at in 0..whole.len() {
+        // Another digit there looks like a newer version, at which the member stops.
+        let version = "ferrod recovering ".len();
+        for at in (0..whole.len()).filter(|at| *at != version) {
             let mut bytes = whole.clone();
             bytes[at] ^= 0x04;
             fs::write(RecoveryMarker::path(dir.path()), &bytes).unwrap();

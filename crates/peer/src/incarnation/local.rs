@@ -133,7 +133,9 @@ mod tests {
         LocalIncarnation::start(dir.path()).unwrap();
         let path = FILE.path(dir.path());
         let whole = fs::read(&path).unwrap();
-        for at in 0..whole.len() {
+        // Another digit there looks like a newer version, at which the member stops.
+        let version = "ferrod boots ".len();
+        for at in (0..whole.len()).filter(|at| *at != version) {
             let mut bytes = whole.clone();
             bytes[at] ^= 0x04;
             fs::write(&path, bytes).unwrap();
