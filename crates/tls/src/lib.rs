@@ -29,6 +29,7 @@ mod client;
 mod odd_name;
 mod self_signed;
 mod server;
+mod tickets;
 
 mod certificate;
 mod chain;

@@ -20,6 +20,11 @@ pub(crate) struct Roots {
 }
 
 impl Roots {
+    /// When each CA expires, in seconds since 1970.
+    pub(crate) fn expiries(&self) -> Vec<i64> {
+        self.certificates.iter().map(|ca| ca.not_after).collect()
+    }
+
     /// The CAs of a file. Returns the position of a certificate that cannot be read, and why.
     pub(crate) fn new(list: Vec<CertificateDer<'_>>) -> Result<Roots, (usize, Flaw)> {
         let mut roots = Roots::default();

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::UnixTime;
 use rustls::server::ClientHello;
+use rustls::server::NoServerSessionStorage;
 use rustls::sign::SingleCertAndKey;
 use rustls::{HandshakeKind, ServerConfig, ServerConnection};
 
@@ -15,6 +16,7 @@ use crate::distrust::Distrust;
 use crate::files::{KeyPair, RevokedSerials, roots};
 use crate::protocol::Protocol;
 use crate::reload::Reloaded;
+use crate::tickets::UntilCaExpires;
 use crate::verify::{Allowed, Trust, read};
 use crate::{ALPN_HTTP2, Error, odd_name, provider};
 
@@ -156,7 +158,13 @@ impl ServerOptions {
         };
         let resolver = Arc::new(SingleCertAndKey::from(certificate));
         // Tickets keep the session at the client, so that any number of clients can resume theirs.
-        let ticketer = provider::ticketer()?;
+        let ticketer = Arc::new(UntilCaExpires {
+            tickets: provider::ticketer()?,
+            expiries: verifier
+                .iter()
+                .flat_map(|trust| trust.roots.expiries())
+                .collect(),
+        });
         let make = |provider: CryptoProvider| -> Result<_, Error> {
             let builder = ServerConfig::builder_with_provider(provider.into())
                 .with_protocol_versions(&versions)?;
@@ -167,6 +175,8 @@ impl ServerOptions {
             let mut config = builder.with_cert_resolver(resolver.clone());
             config.alpn_protocols = vec![ALPN_HTTP2.to_vec(), ALPN_HTTP1.to_vec()];
             config.ticketer = ticketer.clone();
+            // A session of TLS 1.2 without a ticket would not end with its CA.
+            config.session_storage = Arc::new(NoServerSessionStorage {});
             config.send_tls13_tickets = 1;
             Ok(Arc::new(config))
         };
