@@ -304,6 +304,28 @@ impl Reader<'_> {
         Ok(settings)
     }
 
+    /// Unlike other settings, this one counts beside a file, because a level that has risen by mistake
+    /// never falls again. The lowest limit holds.
+    fn keep_level_max(
+        &self,
+        by_flags: &FlagSettings,
+        settings: &mut FlagSettings,
+    ) -> Result<(), Stop> {
+        const VARIABLE: &str = "ETCD_MAX_CLUSTER_LEVEL";
+        let text = environment::present(&self.input.variables, VARIABLE).unwrap_or("0");
+        let by_variable = text
+            .parse()
+            .map_err(|error| refused(format!("invalid value {text:?} for {VARIABLE}: {error}")))?;
+        let level = &mut settings.options.max_cluster_level;
+        let limits = [*level, by_flags.options.max_cluster_level, by_variable];
+        *level = limits
+            .into_iter()
+            .filter(|limit| *limit > 0)
+            .min()
+            .unwrap_or(0);
+        Ok(())
+    }
+
     fn read_file(&mut self, path: &str, by_flags: &FlagSettings) -> Result<FlagSettings, Stop> {
         let bytes = (self.input.read_file)(Path::new(path)).map_err(|source| {
             refused(file::Error::Read {
@@ -321,6 +343,7 @@ impl Reader<'_> {
             }
             error => refused(error),
         })?;
+        self.keep_level_max(by_flags, &mut settings)?;
         self.events
             .push(DeferredEvent::new(Level::Info, LOADED_FILE).field("path", path));
         Ok(settings)

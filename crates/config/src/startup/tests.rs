@@ -197,6 +197,19 @@ fn a_variable_counts_as_given() {
 }
 
 #[test]
+fn the_level_is_held_beside_a_file() {
+    let level_max = |flag: &str, variable: &str| {
+        let variables = [("ETCD_MAX_CLUSTER_LEVEL", variable)];
+        let mut input = input(&["--config-file=f", flag], &variables);
+        input.read_file = |_| Ok(b"max-cluster-level: 3\n".to_vec());
+        prepared(&input).outcome.unwrap().cluster_level_max
+    };
+    assert_eq!(level_max("--name=x", ""), Some(3));
+    assert_eq!(level_max("--max-cluster-level=1", ""), Some(1));
+    assert_eq!(level_max("--name=x", "1"), Some(1));
+}
+
+#[test]
 fn a_file_replaces_flags_and_variables() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("c.yaml");
