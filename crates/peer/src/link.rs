@@ -92,8 +92,8 @@ impl PeerLink {
                 backoff.reset();
                 failed = FailedDials::default();
                 self.lost();
-            } else if failed.add(&ended) {
-                self.context.suspect(&self.peer);
+            } else {
+                self.note_failure(&mut failed, &ended).await;
             }
             if welcomed && self.peer.route(self.lane).is_theirs() {
                 self.context.report_connection(&self.peer, self.lane);
@@ -126,6 +126,18 @@ impl PeerLink {
                 () = self.peer.retry_requested(self.lane) => {}
             }
         }
+    }
+
+    /// Suspects the peer if a failed attempt to connect is a reason for that.
+    async fn note_failure(&self, failed: &mut FailedDials, error: &LinkError) {
+        let is_connected = self.peer.active_since().is_some();
+        let Some(delay) = failed.add(error, is_connected, self.context.timeouts.suspicion()) else {
+            return;
+        };
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).await;
+        }
+        self.context.suspect(&self.peer);
     }
 
     /// Opens one connection and serves it until it ends. Sets `welcomed` if the peer accepted it.

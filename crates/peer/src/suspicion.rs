@@ -5,6 +5,7 @@
 
 use std::error::Error as _;
 use std::io;
+use std::time::Duration;
 
 use super::link_error::LinkError;
 
@@ -12,15 +13,36 @@ use super::link_error::LinkError;
 /// reset as the old connection.
 const FAILURES_MIN: u32 = 2;
 
+/// Attempts in a row after which a peer that is still connected cannot be dialled at all. They take
+/// a third of a second or more, and the connections of a dead process close within milliseconds.
+const ONE_WAY_FAILURES_MIN: u32 = 6;
+
 /// The attempts to connect that have failed since the last one that succeeded.
 #[derive(Debug, Default)]
-pub(crate) struct FailedDials(u32);
+pub(crate) struct FailedDials {
+    count: u32,
+    /// Whether the peer works only over the connections that it opens itself.
+    is_one_way: bool,
+}
 
 impl FailedDials {
-    /// Counts a failed attempt. Returns whether the peer is dead, unless it has another connection.
-    pub(crate) fn add(&mut self, error: &LinkError) -> bool {
-        self.0 = self.0.saturating_add(1);
-        self.0 >= FAILURES_MIN || nobody_listens(error)
+    /// Counts a failed attempt. If it is a reason to suspect the peer, returns how long that must
+    /// wait: a peer that could never be dialled gets `patience` to connect again by itself.
+    pub(crate) fn add(
+        &mut self,
+        error: &LinkError,
+        is_connected: bool,
+        patience: Duration,
+    ) -> Option<Duration> {
+        self.count = self.count.saturating_add(1);
+        if is_connected {
+            self.is_one_way |= self.count >= ONE_WAY_FAILURES_MIN;
+            return None;
+        }
+        if std::mem::take(&mut self.is_one_way) {
+            return Some(patience);
+        }
+        (self.count >= FAILURES_MIN || nobody_listens(error)).then_some(Duration::ZERO)
     }
 }
 
@@ -38,11 +60,26 @@ mod tests {
     use crate::encryption::PeerDialer;
     use crate::received::ReceivedBytes;
 
+    const PATIENCE: Duration = Duration::from_secs(1);
+    const AT_ONCE: Option<Duration> = Some(Duration::ZERO);
+
+    #[test]
+    fn a_peer_that_cannot_be_dialled_gets_time_to_connect_again() {
+        let mut failed = FailedDials::default();
+        for _ in 0..ONE_WAY_FAILURES_MIN {
+            assert_eq!(failed.add(&LinkError::Closed, true, PATIENCE), None);
+        }
+        assert_eq!(
+            failed.add(&LinkError::Closed, false, PATIENCE),
+            Some(PATIENCE)
+        );
+    }
+
     #[tokio::test]
     async fn a_refusal_counts_at_once_and_a_reset_the_second_time() {
         let mut failed = FailedDials::default();
-        assert!(!failed.add(&LinkError::Closed));
-        assert!(failed.add(&LinkError::Closed));
+        assert_eq!(failed.add(&LinkError::Closed, false, PATIENCE), None);
+        assert_eq!(failed.add(&LinkError::Closed, false, PATIENCE), AT_ONCE);
 
         let not_listening = TcpSocket::new_v4().unwrap();
         not_listening.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -53,6 +90,10 @@ mod tests {
             .connect_with_connector(connector)
             .await
             .unwrap_err();
-        assert!(FailedDials::default().add(&LinkError::Connect(url, refusal)));
+        let refusal = LinkError::Connect(url, refusal);
+        assert_eq!(
+            FailedDials::default().add(&refusal, false, PATIENCE),
+            AT_ONCE
+        );
     }
 }
