@@ -24,6 +24,7 @@ pub fn run(options: &Options) -> Result<()> {
     let ferrod = Program::under_test(options.subject.as_deref())?;
     let etcd = Program::etcd()?;
     upgrade::etcd::on_our_directory(&ferrod, &etcd)?;
+    upgrade::etcd::beside_our_data(&ferrod, &etcd)?;
     println!("etcd stops at ferrod's directory");
     upgrade::etcd::applies_the_level_entry(&etcd)?;
     println!("etcd applies the entry that raises the level, to no effect");

@@ -24,6 +24,8 @@
 //! # Ok::<(), std::io::Error>(())
 //! ```
 
+pub mod level_file;
+
 mod marker;
 mod recovery;
 mod replacement;

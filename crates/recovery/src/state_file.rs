@@ -150,8 +150,11 @@ fn has_newer_version(name: &str, bytes: &[u8]) -> bool {
     version().is_some_and(|version| version > 1)
 }
 
-fn newer_version(path: &Path) -> io::Error {
-    let text = format!("a newer version of ferrod wrote {}", path.display());
+pub(crate) fn newer_version(path: &Path) -> io::Error {
+    let text = format!(
+        "a newer version of ferrod wrote {}; if none has run here, it is damaged",
+        path.display()
+    );
     io::Error::new(io::ErrorKind::InvalidData, text)
 }
 

@@ -74,7 +74,8 @@ async fn live(
     let runtimes_count = std::thread::available_parallelism().map_or(1, usize::from);
     announce::listeners(config);
     let listeners = Listeners::bind(config)?;
-    data_dir::level_file::refuse_newer(&config.member_dir())?;
+    let known = ferrod_recovery::level_file::refuse_newer(&config.member_dir());
+    known.map_err(|source| Error::system("open the data directory", source))?;
     let marker = recovery::read_marker(config)?;
     let initialized = marker.is_some() || data_dir::is_initialized(config)?;
     let discovered = match initialized {

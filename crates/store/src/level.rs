@@ -15,6 +15,7 @@ use ferrod_mvcc::LEVEL_KEY;
 use ferrod_mvcc::backend::{Bucket, ReadTxn};
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest};
+use ferrod_proto::nested::decode_entry;
 
 use crate::Error;
 use crate::recover::bad_row;
@@ -53,6 +54,17 @@ impl Level {
                     remaining_ttl,
                 },
             ] => remaining_ttl.try_into().ok().map(Level),
+            _ => None,
+        }
+    }
+
+    /// The same for the payload of an entry. Decodes only short ones.
+    pub(crate) fn in_payload(payload: &bytes::Bytes) -> Option<Level> {
+        /// More than a header and this request take.
+        const BYTES_MAX: usize = 64;
+        let entry = (payload.len() <= BYTES_MAX).then(|| decode_entry(payload.clone()).ok())??;
+        match entry.request? {
+            Request::LeaseCheckpoint(request) => Level::in_request(&request),
             _ => None,
         }
     }
@@ -180,6 +192,16 @@ mod tests {
                 .request
                 .is_none()
         );
+    }
+
+    #[test]
+    fn an_entry_that_an_older_release_has_skipped_is_made_up_for() {
+        let (mut store, _flusher) =
+            Store::open(Arc::new(Memory::new()), KeySpaceOptions::default()).unwrap();
+        store.restore_skipped_level([&bytes::Bytes::new()]);
+        assert_eq!(store.cluster().level(), Level::FIRST);
+        store.restore_skipped_level([&payload(Level(2).to_request()).into()]);
+        assert_eq!(store.cluster().level(), Level(2));
     }
 
     #[test]

@@ -138,7 +138,7 @@ impl Store {
             what: "log entry".into(),
             reason: e.to_string(),
         })?;
-        if entry.request.is_none() && has_unknown_request(&payload) {
+        if has_unknown_request(&payload) {
             return Err(unknown_request());
         }
         let Some(header) = entry.header else {
@@ -164,19 +164,25 @@ impl Store {
     /// # Errors
     /// One for which [`Error::is_from_newer_version`] is true.
     pub fn check_known(payload: &bytes::Bytes) -> Result<(), Error> {
-        /// An entry that raises the level is a header and a few bytes.
-        const LEVEL_BYTES_MAX: usize = 64;
         if has_unknown_request(payload) {
             return Err(unknown_request());
         }
-        if payload.len() <= LEVEL_BYTES_MAX
-            && let Ok(entry) = decode_entry(payload.clone())
-            && let Some(Request::LeaseCheckpoint(request)) = entry.request
-            && let Some(level) = Level::in_request(&request)
-        {
-            return level.check_supported();
+        Level::in_payload(payload).map_or(Ok(()), Level::check_supported)
+    }
+
+    /// Makes up for the entry that raises the level to 2, if it is among these applied ones and had
+    /// no effect: the member ran a release without levels just then. That release has applied all
+    /// later entries correctly, because levels 1 and 2 have the same rules. Call this at a start.
+    pub fn restore_skipped_level<'p>(
+        &mut self,
+        applied: impl IntoIterator<Item = &'p bytes::Bytes>,
+    ) {
+        const SECOND: Level = Level(2);
+        let raises = |payload| Level::in_payload(payload) == Some(SECOND);
+        if self.level < SECOND && applied.into_iter().any(raises) {
+            self.set_level(SECOND);
+            self.publish(self.applied());
         }
-        Ok(())
     }
 
     /// Applies an entry. A refused request is a normal result, the same on every member.

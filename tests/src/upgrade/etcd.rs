@@ -45,6 +45,24 @@ pub fn on_our_directory(ferrod: &Program, etcd: &Program) -> Result<()> {
     })
 }
 
+/// At level 1, etcd with a log directory of its own serves beside our data. ferrod must not put aside
+/// what it has acknowledged.
+///
+/// covers: P-15
+///
+/// # Errors
+/// If ferrod starts.
+pub fn beside_our_data(ferrod: &Program, etcd: &Program) -> Result<()> {
+    run_test(async |folder| {
+        let mut cluster = Cluster::start(ferrod.clone().flag(HOLD), folder, 1).await?;
+        cluster.stop(0).await?;
+        let wal = format!("--wal-dir={}", folder.join("wal").display());
+        let theirs = cluster.setup(0).clone().program(etcd.clone().flag(wal));
+        theirs.start()?.stop()?;
+        stops_and_touches_nothing(cluster.setup(0), "etcd has since served there").await
+    })
+}
+
 /// A proposal in etcd's protocol between members.
 #[derive(Message)]
 struct Proposal {

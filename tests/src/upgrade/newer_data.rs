@@ -23,7 +23,7 @@ const NEXT: Level = Level(Level::SUPPORTED.0 + 1);
 /// Changes the directory `member`.
 type Change = fn(&Path) -> Result<()>;
 
-const CHANGES: [(&str, Change); 7] = [
+const CHANGES: [(&str, Change); 8] = [
     ("a higher level", |dir| {
         write_state_file(dir, "snap", 1, &format!(r#"{{"level":{NEXT}}}"#))
     }),
@@ -32,6 +32,12 @@ const CHANGES: [(&str, Change); 7] = [
     }),
     ("a marker of version 2", |dir| {
         write_state_file(dir, "recovering", 2, "{}")
+    }),
+    ("a database of format 2", |dir| {
+        Ok(fs::write(
+            dir.join("db/1/FORMAT"),
+            "ferrod-mvcc generation, format 2\n",
+        )?)
     }),
     ("a record of a new kind", append_record),
     // The id, and an empty message in field 12.

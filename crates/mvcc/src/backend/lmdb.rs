@@ -114,6 +114,13 @@ impl Lmdb {
         Ok(GenerationDirectory::find(directory)?.is_some())
     }
 
+    /// Returns whether a generation in `directory` has the format of a newer version. Only reads.
+    #[must_use]
+    pub fn has_newer_format(directory: &Path) -> bool {
+        let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+        { entries }.any(|entry| directory::has_newer_format(&entry.path()))
+    }
+
     fn find_or_create(
         path: &Path,
         options: &LmdbOptions,

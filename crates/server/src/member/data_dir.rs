@@ -1,7 +1,6 @@
 //! Creates and locks the data directory and the log directory, and checks what they contain.
 
 mod foreign;
-pub(super) mod level_file;
 mod owner;
 
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -17,6 +16,7 @@ use ferrod_wal::Identity;
 use parking_lot::Mutex;
 
 use crate::error::Error;
+pub(super) use foreign::clear_snap_folder;
 
 const LOCK_FILE: &str = "ferrod.lock";
 /// Only the user of the member may read the data.

@@ -1,14 +1,16 @@
 //! Keeps the level of the cluster: the leader commits the lowest level that all members offer, and
 //! each member records it in its directory.
 
+use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_node::{MemberId, Role, Term};
+use ferrod_recovery::level_file;
 use ferrod_store::Level;
 
-use super::data_dir::level_file;
+use super::data_dir::clear_snap_folder;
 use crate::engine::Engine;
 
 /// Interval of checks while the level can rise.
@@ -56,6 +58,19 @@ impl LevelKeeper {
     pub(super) async fn run(mut self) {
         while self.recorded != Some(Level::SUPPORTED) {
             let pause = if self.check().await {
+                INTERVAL
+            } else {
+                FAILURE_PAUSE
+            };
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Only records the level, for a member that does not serve yet. The leader may raise it as soon
+    /// as this member is connected.
+    pub(super) async fn keep_recording(&mut self) -> Infallible {
+        loop {
+            let pause = if self.record() {
                 INTERVAL
             } else {
                 FAILURE_PAUSE
@@ -124,7 +139,8 @@ impl LevelKeeper {
             return true;
         }
         self.engine.metrics.server.cluster_level.set(level.0.into());
-        if let Err(error) = level_file::record(&self.member_dir, level) {
+        let cleared = clear_snap_folder(&self.member_dir);
+        if let Err(error) = cleared.and_then(|()| level_file::record(&self.member_dir, level)) {
             tracing::warn!(%error, "failed to record the cluster level in the data directory");
             return false;
         }

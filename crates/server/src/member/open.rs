@@ -15,7 +15,9 @@ use ferrod_config::{Config, version};
 use ferrod_env::{Clock, RealClock};
 use ferrod_mvcc::Flusher;
 use ferrod_mvcc::backend::Backend;
-use ferrod_node::{ConfState, DurableLog, LogIndex, MemberId, OpenedLog, StartingPoint, Term};
+use ferrod_node::{
+    ConfState, DurableLog, EntryKind, LogIndex, MemberId, OpenedLog, StartingPoint, Term,
+};
 use ferrod_peer::{LocalIncarnation, Origin, PeerDialer, PeerIncarnations};
 use ferrod_store::{MinorVersion, Store};
 
@@ -87,6 +89,10 @@ impl Stored {
         refuse_newer_cluster(&store)?;
         let origin = origin::settle(&config.member_dir(), &opened.recovered, &mut store)?;
         let from = starting_point(&mut store)?;
+        let applied = opened.recovered.entries().iter();
+        let applied =
+            applied.filter(|entry| entry.index <= from.applied && entry.kind == EntryKind::Normal);
+        store.restore_skipped_level(applied.map(|entry| &entry.payload));
         if config.cluster.force_new && dir.initialized {
             force_new_cluster(config, &mut log, &mut opened, &from)?;
         }

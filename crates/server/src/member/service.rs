@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use ferrod_config::{Config, Gate};
 use ferrod_peer::PeerThread;
+use ferrod_recovery::level_file;
 use ferrod_replica::{CompletionQueue, WatchStreams};
 use futures_util::FutureExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::data_dir::level_file;
 use super::level::LevelKeeper;
 use super::listeners::{ClientListeners, Listeners};
 use super::open::Opened;
@@ -109,8 +109,10 @@ impl<'m> RunningMember<'m> {
         }
         let mut level = LevelKeeper::new(engine.clone(), self.config.member_dir());
         let coming_up = async {
-            let summaries =
-                come_up(&self.opened, &self.checker, self.config, self.had_data).await?;
+            let summaries = tokio::select! {
+                up = come_up(&self.opened, &self.checker, self.config, self.had_data) => up?,
+                never = level.keep_recording() => match never {},
+            };
             // So the directory of a single member is marked before it has any client.
             level.check().await;
             Ok::<_, Error>(summaries)

@@ -171,10 +171,14 @@ impl Store {
     pub(super) fn raise_level(&mut self, level: Level) -> Result<ApplyResult, Error> {
         level.check_supported()?;
         if level > self.level {
-            self.put_meta(LEVEL_KEY, level.to_row());
-            self.level = level;
+            self.set_level(level);
         }
         Ok(self.cluster_effect(ApplyResult::answer(Answer::Stored)))
+    }
+
+    pub(super) fn set_level(&mut self, level: Level) {
+        self.put_meta(LEVEL_KEY, level.to_row());
+        (self.level, self.cluster_changed) = (level, true);
     }
 
     /// Begins a downgrade, or ends it.

@@ -286,6 +286,14 @@ fn check_format(path: &Path) -> Result<(), Error> {
     Ok(())
 }
 
+/// Whether this is a generation whose format has a higher number than [`FORMAT`].
+pub(super) fn has_newer_format(path: &Path) -> bool {
+    let text = fs::read_to_string(path.join(FORMAT_FILE)).unwrap_or_default();
+    let number = text.strip_prefix(FORMAT.trim_end_matches(['1', '\n']));
+    let number = number.and_then(|rest| rest.split_whitespace().next()?.parse::<u32>().ok());
+    number.is_some_and(|number| number > 1)
+}
+
 /// Removes a generation's directory, or a file with its name. It is no error if there is none.
 pub(super) fn remove(path: &Path) -> io::Result<()> {
     let removed = match fs::remove_dir_all(path) {

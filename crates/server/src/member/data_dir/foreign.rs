@@ -2,7 +2,7 @@
 //!
 //! etcd that is started on our directory, as after a rollback of an image, fails at our log, but
 //! only after it has made `member/snap/db`. While a recovery has put our log aside, it would even
-//! serve a new, empty cluster. So `member/snap` becomes a plain file (`level_file.rs`), at which
+//! serve a new, empty cluster. So `member/snap` becomes a plain file (`level_file.rs` in `recovery`), at which
 //! etcd stops before it writes.
 
 use std::fs;
@@ -11,11 +11,12 @@ use std::path::Path;
 
 use ferrod_config::Config;
 use ferrod_env::files::sync_dir;
+use ferrod_snapshot::EtcdDatabase;
 
 use crate::error::Error;
 
-/// Refuses a directory with data of etcd. If it also has ours (`is_ours`), only a log of etcd counts:
-/// without one, etcd has never served there.
+/// Refuses a directory with data of etcd. If it also has ours (`is_ours`), the empty database of a
+/// failed start does not count.
 ///
 /// # Errors
 /// With what the operator can do.
@@ -23,12 +24,12 @@ pub(super) fn refuse_etcds_data(config: &Config, is_ours: bool) -> Result<(), Er
     let (dir, wal) = (config.data_dir.display(), config.wal_dir());
     let snap = config.member_dir().join("snap");
     if is_ours {
-        if !(has_files(&snap) && has_etcds_log(&wal)) {
+        if !has_served(&snap, &wal) {
             return Ok(());
         }
         return Err(Error::Start(format!(
-            "{dir} has data of ferrod, and etcd has since begun another cluster there: move {} and etcd's files in {} away to go on with \
-             ferrod's data",
+            "{dir} has data of ferrod, and etcd has since served there, too: to go on with ferrod's data and without what etcd has \
+             written, stop etcd, and move away {} and any files of etcd in {}",
             snap.display(),
             wal.display()
         )));
@@ -52,7 +53,7 @@ pub(super) fn refuse_etcds_data(config: &Config, is_ours: bool) -> Result<(), Er
 
 /// Clears away a folder `member/snap` in a directory with our data. If etcd has left files in it, it
 /// is only renamed.
-pub(super) fn clear_snap_folder(member_dir: &Path) -> io::Result<()> {
+pub(in crate::member) fn clear_snap_folder(member_dir: &Path) -> io::Result<()> {
     let snap = member_dir.join("snap");
     if !snap.is_dir() || fs::remove_dir(&snap).is_ok() {
         return Ok(());
@@ -63,6 +64,19 @@ pub(super) fn clear_snap_folder(member_dir: &Path) -> io::Result<()> {
     fs::rename(&snap, &aside)?;
     tracing::warn!(path = %aside.display(), "etcd was started on this data directory; moved the files that it left");
     sync_dir(member_dir)
+}
+
+/// etcd creates its bucket for keys when it has opened its log, which may be in any directory.
+fn has_served(snap: &Path, wal: &Path) -> bool {
+    let database = snap.join("db");
+    let is_unused = |database: &Path| {
+        matches!(
+            EtcdDatabase::open(database),
+            Err(ferrod_snapshot::Error::NoKeys)
+        )
+    };
+    let has_bytes = fs::metadata(&database).is_ok_and(|file| file.len() > 0);
+    (has_bytes && !is_unused(&database)) || (has_files(snap) && has_etcds_log(wal))
 }
 
 /// Whether this is a folder with anything but folders in it, such as `lost+found`.

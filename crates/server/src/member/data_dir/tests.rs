@@ -143,8 +143,14 @@ fn files_and_not_names_make_a_directory_etcds() {
         .unwrap()
         .give_to(&config, identity)
         .unwrap();
-    fs::write(data.join("member/snap/db"), "x").unwrap();
+    fs::write(data.join("member/snap/db"), "").unwrap();
     drop(DataDir::claim(&config, false).unwrap());
-    fs::write(data.join(segment), "x").unwrap();
-    assert!(refusal(&config).contains("etcd has since begun another cluster"));
+    for file in ["member/snap/db", segment] {
+        fs::write(data.join(file), "x").unwrap();
+        assert!(
+            refusal(&config).contains("etcd has since served there"),
+            "{file}"
+        );
+        fs::write(data.join(file), "").unwrap();
+    }
 }

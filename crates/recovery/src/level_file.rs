@@ -4,17 +4,17 @@
 //! anything, so a new format of files may only be used once this file is durable.
 //!
 //! The name makes two more programs stop before they write: etcd needs a folder there, and releases
-//! of ferrod without levels take the directory for etcd's. So the file must not exist at level 1.
+//! of ferrod without levels take the directory for etcd's. So the file must not exist while such a
+//! release may return.
 
 use std::io;
 use std::path::Path;
 
-use ferrod_recovery::{Contents, StateFile};
+use ferrod_mvcc::backend::Lmdb;
 use ferrod_store::Level;
 use serde::{Deserialize, Serialize};
 
-use super::foreign;
-use crate::error::Error;
+use crate::{Contents, StateFile};
 
 const FILE: StateFile = StateFile::named("snap");
 
@@ -23,29 +23,45 @@ struct Recorded {
     level: u32,
 }
 
-/// Refuses a directory whose level or whose small files are those of a newer version. Only reads.
+/// Refuses a member's directory whose level, small files or database are those of a newer version.
+/// Only reads.
 ///
 /// # Errors
 /// If that is so, or the file cannot be read.
-pub(in crate::member) fn refuse_newer(member_dir: &Path) -> Result<(), Error> {
-    let doing = || format!("open {}", member_dir.display());
-    let level = StateFile::check_versions(member_dir).and_then(|()| read(member_dir));
-    let level = level.map_err(|source| Error::system(doing(), source))?;
-    level
+pub fn refuse_newer(member_dir: &Path) -> io::Result<()> {
+    StateFile::check_versions(member_dir)?;
+    read(member_dir)?
         .check_supported()
-        .map_err(|source| Error::system(doing(), source))
+        .map_err(io::Error::other)?;
+    let backend = member_dir.join("db");
+    if Lmdb::has_newer_format(&backend) {
+        return Err(crate::state_file::newer_version(&backend));
+    }
+    Ok(())
 }
 
-/// Records the level of the cluster, in a directory whose data were opened.
+/// Records the level of the cluster, unless it is 1 or already recorded.
 ///
 /// # Errors
 /// If the file cannot be written.
-pub(in crate::member) fn record(member_dir: &Path, level: Level) -> io::Result<()> {
-    foreign::clear_snap_folder(member_dir)?;
+pub fn record(member_dir: &Path, level: Level) -> io::Result<()> {
     if read(member_dir)? >= level {
         return Ok(());
     }
     FILE.write(member_dir, &Recorded { level: level.0 })
+}
+
+/// Writes the file at level 1, in a new directory that was etcd's until now.
+///
+/// # Errors
+/// If the file cannot be written.
+pub fn keep_etcd_out(member_dir: &Path) -> io::Result<()> {
+    FILE.write(
+        member_dir,
+        &Recorded {
+            level: Level::FIRST.0,
+        },
+    )
 }
 
 fn read(member_dir: &Path) -> io::Result<Level> {
