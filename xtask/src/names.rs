@@ -49,7 +49,8 @@ struct Definition {
 }
 
 impl TypeNames {
-    /// Adds the types of a file that the whole crate can see. Types of tests do not count.
+    /// Adds the types of a file that the whole crate can see. Types of tests do not count, nor do
+    /// the names of earlier releases.
     pub(crate) fn collect(&mut self, path: &str, text: &str) {
         let Some((package, file)) = path
             .strip_prefix("crates/")
@@ -57,7 +58,7 @@ impl TypeNames {
         else {
             return;
         };
-        if file.ends_with("tests.rs") || file.contains("tests/") {
+        if file.ends_with("tests.rs") || file.contains("tests/") || file == "compat.rs" {
             return;
         }
         for (name, is_exported) in text.lines().filter_map(defined_type) {
@@ -150,6 +151,7 @@ mod tests {
             "pub struct Outbox;\npub enum Error {\n",
         );
         names.collect("crates/a/src/y.rs", "pub(crate) struct Outbox;\n");
+        names.collect("crates/b/src/compat.rs", "pub type Outbox = u8;\n");
         names.collect("crates/b/src/tests.rs", "pub struct Outbox;\n");
         names.collect(
             "crates/b/src/x.rs",

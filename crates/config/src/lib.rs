@@ -20,6 +20,7 @@
 //! file and the help text are all read from it. `missing.rs` lists the features of etcd that ferrod
 //! does not have yet.
 
+mod compat;
 mod config;
 mod startup;
 

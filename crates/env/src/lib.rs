@@ -27,6 +27,7 @@
 //! and durable images, a network that loses, repeats and delays.
 
 mod clock;
+mod compat;
 mod disk;
 pub mod files;
 mod mutants;
@@ -39,6 +40,7 @@ mod real_random;
 pub mod sim;
 
 pub use clock::Clock;
+pub use compat::*;
 pub use disk::{Disk, DiskFile, OpenMode, is_out_of_space};
 #[cfg(feature = "mutants")]
 pub use mutants::activate;

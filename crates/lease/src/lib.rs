@@ -36,12 +36,14 @@
 //! # Ok::<(), ferrod_lease::Error>(())
 //! ```
 
+mod compat;
 mod deadlines;
 mod error;
 mod lease_id;
 mod leases;
 mod ttl;
 
+pub use compat::*;
 pub use deadlines::{Checkpoint, CheckpointId, Deadlines, ExpiryOptions, Renewal};
 pub use error::Error;
 pub use lease_id::LeaseId;

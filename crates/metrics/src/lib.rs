@@ -27,6 +27,7 @@ mod always_zero;
 mod audit;
 mod backup;
 mod buckets;
+mod compat;
 mod disk;
 mod go_runtime;
 mod grpc;
@@ -45,6 +46,7 @@ mod server;
 mod snapshot;
 mod watch;
 
+pub use compat::*;
 pub use prometheus::{Histogram, IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
 
 pub use always_zero::AlwaysZero;

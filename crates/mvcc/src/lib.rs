@@ -38,6 +38,7 @@
 pub mod backend;
 mod change;
 mod compaction_hashes;
+mod compat;
 mod entry_id;
 mod error;
 mod evaluate;
@@ -64,6 +65,7 @@ mod write_txn;
 pub use backend::Bucket;
 pub use change::{Change, ChangeKind, Changes};
 pub use compaction_hashes::CompactionHasher;
+pub use compat::*;
 pub use entry_id::EntryId;
 pub use error::Error;
 pub use export::{Export, ExportHead};

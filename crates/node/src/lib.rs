@@ -41,6 +41,7 @@
 //! on disk is `ferrod-raftlog`, whose types are exported here, too.
 
 mod action;
+mod compat;
 mod config;
 mod core;
 mod driver;
@@ -61,6 +62,7 @@ pub use self::core::Core;
 pub use action::{
     Action, AppliedChange, CommittedChange, Contradiction, Input, LostEntries, Role, SoftState,
 };
+pub use compat::*;
 pub use config::{LogSink, NodeConfig, NodeLimits, Severity};
 pub use driver::{Next, StepResult};
 pub use error::{BoxError, Error};

@@ -43,6 +43,7 @@
 //! Start reading at [`DurableLog`]. `record.rs` describes each byte of the records.
 
 mod batch;
+mod compat;
 mod conf;
 mod dump;
 mod durable_log;

@@ -29,6 +29,7 @@ pub mod failpoints;
 mod audit;
 mod backup;
 mod client_versions;
+mod compat;
 mod corruption_check;
 mod dashboard;
 mod engine;
@@ -46,5 +47,6 @@ mod unfinished;
 mod unsent;
 mod worker;
 
+pub use compat::*;
 pub use error::Error;
 pub use member::{DiscoveryFailure, Ended, JoinByDiscovery, Signal, run};

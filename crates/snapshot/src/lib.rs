@@ -40,11 +40,13 @@
 //! ```
 
 mod backup;
+mod compat;
 mod error;
 mod etcd_database;
 mod state;
 
 pub use backup::{Backup, BackupVerifier};
+pub use compat::*;
 pub use error::Error;
 pub use etcd_database::{EtcdDatabase, Imported};
 pub use state::{Decoder, Header, Item, Position, Receiver, Sender, SnapshotRow, Totals};

@@ -39,6 +39,7 @@
 //! tails are told from damage.
 
 mod batch;
+mod compat;
 mod create;
 mod error;
 pub mod format;
@@ -52,6 +53,7 @@ mod segment;
 mod segment_files;
 
 pub use batch::Batch;
+pub use compat::*;
 pub use error::Error;
 pub use ferrod_env::{Disk, RealDisk};
 pub use inspect::{Inspection, exists, identify, inspect, read_segment};

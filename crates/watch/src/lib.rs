@@ -51,6 +51,7 @@
 //! assert_eq!(response.events().expect("an event").count(), 1);
 //! ```
 
+mod compat;
 mod encoded_events;
 mod error;
 mod event;
@@ -67,6 +68,7 @@ mod ring;
 mod watch_id;
 mod wire;
 
+pub use compat::*;
 pub use encoded_events::{EncodedEvents, EncodedMessages};
 pub use error::Error;
 pub use event::{Event, EventKind};
