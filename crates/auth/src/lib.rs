@@ -29,6 +29,7 @@
 //! read from files.
 
 mod auth_info;
+mod compat;
 mod error;
 mod jwt;
 mod key_set;
