@@ -38,6 +38,7 @@ pub mod locks;
 pub mod members;
 pub mod metrics;
 pub mod neighbours;
+pub mod not_judged;
 pub mod operation;
 pub mod pages;
 pub mod pods;

@@ -5,9 +5,9 @@
 //! hostile. The eight must not notice: no lease expires, no put takes a second, no watch ends or
 //! misses an event, and the member's memory stays bounded.
 //!
-//! The machine itself may be slow for a moment. So after a failure the test is repeated without the
-//! bad client. It is an error only if it happens again and again with this client, and never
-//! without.
+//! The machine itself may be slow for a moment. So eight more clients work at the same time at a
+//! member that has no bad client. If their puts are slow too, a slow put says nothing about the
+//! server, and the neighbour is reported as not judged. Nothing is repeated.
 
 mod canceled_calls;
 mod gzip_bombs;
@@ -23,6 +23,7 @@ mod sorted_ranges;
 mod unending_bodies;
 mod unread_watch;
 mod unsaid;
+mod verdict;
 
 use std::convert::Infallible;
 use std::path::PathBuf;
@@ -34,9 +35,11 @@ use ferrod_proto::etcdserverpb::{PutRequest, RequestOp, TxnRequest, request_op::
 
 use crate::clock::now;
 use crate::harness::{Client, Member, Program, Setup, block_on};
+use crate::not_judged::NotJudged;
 use crate::proxies::Proxy;
 use crate::usage::anonymous_memory;
-use others::{Lived, live};
+use others::live;
+use verdict::Verdict;
 
 /// Keys with small values, called `small/000000` and so on.
 const SMALL_KEYS: usize = 100_000;
@@ -165,6 +168,13 @@ struct Target {
 }
 
 impl Target {
+    fn of(member: &Setup) -> Target {
+        Target {
+            endpoint: member.endpoint(),
+            port: member.client_port(),
+        }
+    }
+
     async fn connect(&self) -> Result<Client> {
         Client::connect(&self.endpoint).await
     }
@@ -205,17 +215,17 @@ impl Target {
 /// covers: U-03, U-07, U-08, U-12, P-W-10
 ///
 /// # Errors
-/// When the others have noticed one.
+/// When the others have noticed one; [`NotJudged`] if the machine was too slow to tell.
 pub fn run(options: &Options) -> Result<()> {
     let program = Program::under_test(options.subject.as_deref())?;
     let folder = tempfile::tempdir()?;
+    let undisturbed = Setup::new(program.clone(), &folder.path().join("undisturbed"))?;
+    let _undisturbed = undisturbed.start()?;
     let setup = Setup::new(program, folder.path())?.flag("--quota-backend-bytes=8589934592");
     let mut member = setup.start()?;
     let mut suite = Suite {
-        target: Target {
-            endpoint: setup.endpoint(),
-            port: setup.client_port(),
-        },
+        target: Target::of(&setup),
+        undisturbed: Target::of(&undisturbed),
         pid: member.pid(),
         length: Duration::from_secs(options.seconds),
     };
@@ -232,28 +242,40 @@ pub fn run(options: &Options) -> Result<()> {
         };
         suite.pid = proxy.pid();
     }
-    let (mut passed, mut failed) = (0, 0);
+    let (mut passed, mut failed, mut not_judged) = (0, 0, Vec::new());
     for neighbour in NEIGHBOURS {
         if !options.only.is_empty() && !options.only.iter().any(|w| neighbour.name.contains(w)) {
             continue;
         }
         let judged = suite.judge(neighbour);
-        match judged.and_then(|seen| alive(&mut member).map(|()| seen)) {
-            Ok(seen) => {
+        match judged.and_then(|verdict| alive(&mut member).map(|()| verdict)) {
+            Ok(Verdict::Passed) => {
                 passed += 1;
-                println!("neighbours: {}: ok: {seen}", neighbour.name);
+                continue;
             }
+            Ok(Verdict::NotJudged) => not_judged.push(neighbour.name),
             Err(error) => {
                 failed += 1;
                 println!("neighbours: {}: FAILED: {error:#}", neighbour.name);
                 if !member.is_running() {
                     member = setup.start()?;
+                    if proxy.is_none() {
+                        suite.pid = member.pid();
+                    }
                 }
             }
         }
+        block_on(suite.target.come_to_rest())?;
     }
-    println!("neighbours: {passed} passed, {failed} failed");
+    let count = not_judged.len();
+    println!("neighbours: {passed} passed, {failed} failed, {count} not judged");
     ensure!(failed == 0, "{failed} neighbours were noticed");
+    let names = not_judged.join(", ");
+    ensure!(
+        count == 0,
+        NotJudged(format!("the machine was too slow for: {names}"))
+    );
+    ensure!(passed > 0, "no neighbour has such a name");
     Ok(())
 }
 
@@ -269,54 +291,40 @@ fn alive(member: &mut Member) -> Result<()> {
 /// The member, and how long each neighbour stays.
 struct Suite {
     target: Target,
+    /// A member of another cluster on this machine, which has no bad client.
+    undisturbed: Target,
     pid: u32,
     length: Duration,
 }
 
 impl Suite {
-    fn judge(&self, neighbour: &Neighbour) -> Result<String> {
-        const TRIES: usize = 3;
-        let mut noticed = None;
-        for _ in 0..TRIES {
-            let before = anonymous_memory(self.pid)?;
-            let (lived, peak) = self.live_beside(Some(neighbour.act))?;
-            let grown = peak.saturating_sub(before);
-            ensure!(
-                grown <= neighbour.memory_max,
-                "the member grew by {} MiB",
-                grown >> 20
-            );
-            match lived.and_then(Lived::judge) {
-                Ok(slowest) => {
-                    return Ok(format!(
-                        "slowest put {slowest:.0?}, {} MiB more",
-                        grown >> 20
-                    ));
-                }
-                Err(error) => {
-                    println!("neighbours: {}: {error:#}", neighbour.name);
-                    block_on(self.target.come_to_rest())?;
-                    let alone = self.live_beside(None)?.0;
-                    if let Err(error) = alone.and_then(Lived::judge) {
-                        return Ok(format!("NOTHING LEARNT: without it too {error:#}"));
-                    }
-                    noticed = Some(error);
-                }
-            }
-        }
-        noticed.map_or(Ok(String::new()), Err)
+    fn judge(&self, neighbour: &Neighbour) -> Result<Verdict> {
+        let before = anonymous_memory(self.pid)?;
+        let seen = self.live_beside(neighbour.act)?;
+        let grown = seen.memory_peak.saturating_sub(before);
+        ensure!(
+            grown <= neighbour.memory_max,
+            "the member grew by {} MiB",
+            grown >> 20
+        );
+        let (slowest, undisturbed) = (seen.slowest_put, seen.slowest_undisturbed_put);
+        let verdict = Verdict::of(slowest, undisturbed)?;
+        println!(
+            "neighbours: {}: {verdict}: slowest put {slowest:.0?}, {undisturbed:.0?} at the other member, {} MiB more",
+            neighbour.name,
+            grown >> 20
+        );
+        Ok(verdict)
     }
 
-    /// Lets the other clients work beside the bad one, if there is one. Also returns the maximum
-    /// memory of the member.
-    fn live_beside(&self, act: Option<fn(Target) -> Acting>) -> Result<(Result<Lived>, u64)> {
+    /// Lets ordinary clients work beside the bad one, and at the undisturbed member.
+    fn live_beside(&self, act: fn(Target) -> Acting) -> Result<Seen> {
         let (moved_out, stay) = tokio::sync::oneshot::channel::<()>();
         std::thread::scope(|threads| {
             let neighbour = threads.spawn(|| {
                 // The processor time of this client must not affect the others.
                 let _as_it_is = rustix::process::nice(10);
                 block_on(async {
-                    let Some(act) = act else { return Ok(()) };
                     tokio::select! {
                         ended = act(self.target.clone()) => ended.map(|never| match never {}),
                         _ = stay => Ok(()),
@@ -324,18 +332,31 @@ impl Suite {
                 })
             });
             let others = threads.spawn(|| block_on(live(&self.target, self.length)));
-            let mut peak = 0;
+            let undisturbed = threads.spawn(|| block_on(live(&self.undisturbed, self.length)));
+            let mut memory_peak = 0;
             while !others.is_finished() {
-                peak = peak.max(anonymous_memory(self.pid)?);
+                memory_peak = memory_peak.max(anonymous_memory(self.pid)?);
                 std::thread::park_timeout(Duration::from_millis(10));
             }
             drop(moved_out);
             let refused = neighbour.join().ok().context("the neighbour panicked")?;
-            let lived = others.join().ok().context("the others panicked")?;
+            let others = others.join().ok().context("the others panicked")?;
+            let undisturbed = undisturbed.join().ok().context("the others panicked")?;
             refused.context("the neighbour was refused what it has a right to")?;
-            Ok((lived, peak))
+            Ok(Seen {
+                slowest_put: others?,
+                slowest_undisturbed_put: undisturbed.context("at the undisturbed member")?,
+                memory_peak,
+            })
         })
     }
+}
+
+/// What was measured during the stay of a neighbour.
+struct Seen {
+    slowest_put: Duration,
+    slowest_undisturbed_put: Duration,
+    memory_peak: u64,
 }
 
 fn put(key: String, value: Vec<u8>) -> PutRequest {

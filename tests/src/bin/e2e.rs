@@ -9,6 +9,7 @@ use ferrod_tests::{
     kubernetes, life_cycle, members, neighbours, operation, pods, proxies, script, tls, upgrade,
     upkeep, users,
 };
+use ferrod_tests::not_judged;
 
 /// Whole processes against real etcd and real clients.
 #[derive(Debug, Parser)]
@@ -101,7 +102,7 @@ fn main() -> ExitCode {
         Err(error) => {
             // Without a backtrace: where the test noticed says nothing about the server.
             eprintln!("{error:#}");
-            ExitCode::FAILURE
+            not_judged::exit_code(&error)
         }
     }
 }

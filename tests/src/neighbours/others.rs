@@ -20,33 +20,16 @@ const CLIENTS: usize = 8;
 const TTL: i64 = 5;
 const RENEWALS: Duration = Duration::from_millis(500);
 const PAUSE: Duration = Duration::from_millis(20);
-/// Time limit for each put.
-const PUT_MAX: Duration = Duration::from_secs(1);
 /// When an answer counts as lost.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// The value that ends it all.
 const LAST: &[u8] = b"last";
 
-/// The experience of a client.
-#[derive(Debug)]
-pub(super) struct Lived {
-    slowest_put: Duration,
-}
-
-impl Lived {
-    /// The time of the slowest put, if that was all right.
-    pub(super) fn judge(self) -> Result<Duration> {
-        let slowest = self.slowest_put;
-        ensure!(slowest < PUT_MAX, "a put took {slowest:.1?}");
-        Ok(slowest)
-    }
-}
-
-/// Lets them live for so long.
+/// Lets them live for so long. Returns the time of their slowest put.
 ///
 /// # Errors
 /// When one has lost its lease, an event, or a call.
-pub(super) async fn live(target: &Target, length: Duration) -> Result<Lived> {
+pub(super) async fn live(target: &Target, length: Duration) -> Result<Duration> {
     let mut clients = JoinSet::new();
     for number in 0..CLIENTS {
         let client = target.connect().await?;
@@ -63,7 +46,7 @@ pub(super) async fn live(target: &Target, length: Duration) -> Result<Lived> {
     while let Some(client) = clients.join_next().await {
         slowest_put = slowest_put.max(client??);
     }
-    Ok(Lived { slowest_put })
+    Ok(slowest_put)
 }
 
 struct OrdinaryClient {
