@@ -18,6 +18,8 @@ mod plan;
 mod process;
 mod recorder;
 mod run;
+#[cfg(test)]
+mod single_troubles;
 mod trace;
 mod users;
 mod watching;
