@@ -43,6 +43,7 @@ pub mod operation;
 pub mod pages;
 pub mod pods;
 pub mod proxies;
+pub mod released;
 pub mod script;
 pub mod sim;
 pub mod starting;

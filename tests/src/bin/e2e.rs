@@ -9,7 +9,7 @@ use ferrod_tests::{
     kubernetes, life_cycle, members, neighbours, operation, pods, proxies, script, tls, upgrade,
     upkeep, users,
 };
-use ferrod_tests::not_judged;
+use ferrod_tests::{not_judged, released};
 
 /// Whole processes against real etcd and real clients.
 #[derive(Debug, Parser)]
@@ -68,6 +68,8 @@ enum Suite {
     Pods(pods::Options),
     /// Records what etcd 3.4 answers to requests of its v2 API
     Directories(directories::Options),
+    /// Not a test: records the data and the interface of a release in `tests/released`
+    RecordRelease(released::Options),
     /// Members and a client find each other by DNS, and members by a discovery service
     Discovery(discovery::Options),
     /// The real etcd passes ferrod's tests of metrics, traces and pings
@@ -137,6 +139,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::ServerNames => tls::server_names(),
         Suite::Members(options) => members::run(&options),
         Suite::Directories(options) => directories::run(&options),
+        Suite::RecordRelease(options) => released::record(&options),
         Suite::Discovery(options) => discovery::run(&options),
         Suite::Pods(options) => pods::run(&options),
         Suite::Proxies(options) => proxies::run(&options),
