@@ -1,13 +1,19 @@
 # An image with nothing but the two programs: docker build -f deploy/Dockerfile -t ferrod .
 # `cargo xtask package image` makes the same one without Docker, and reads the instructions after the last FROM.
-FROM rust:1-alpine AS build
-RUN apk add --no-cache gcc musl-dev
+# `cargo xtask dockerfile` executes the first stage in a fresh Debian root.
+# The build needs glibc, for the protoc that raft-proto brings. The programs are built for musl, so they need no libraries.
+FROM rust:1-slim-bookworm AS build
+RUN apt-get update && apt-get install --yes --no-install-recommends musl-tools
 WORKDIR /src
 COPY . .
-RUN cargo build --profile dist --locked -p ferrod -p ferroctl \
+# With rust-toolchain.toml, rustup would download a second compiler.
+RUN rm rust-toolchain.toml \
+ && target="$(uname -m)-unknown-linux-musl" \
+ && rustup target add "$target" \
+ && cargo build --profile dist --locked --target "$target" -p ferrod -p ferroctl \
  && mkdir -p /image/usr/local/bin /data \
  && cd /image/usr/local/bin \
- && cp /src/target/dist/ferrod /src/target/dist/ferroctl . \
+ && cp "/src/target/$target/dist/ferrod" "/src/target/$target/dist/ferroctl" . \
  && strip ferrod ferroctl \
  && ln -s ferrod etcd && ln -s ferroctl etcdctl && ln -s ferroctl etcdutl
 
