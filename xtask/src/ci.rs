@@ -29,7 +29,8 @@ const TOOLS: [&str; 8] = [
     "browser",
 ];
 
-/// Runs all suites, even if one fails, and prints their times.
+/// Runs all suites, even if one fails, and prints their times. A suite that could not run is named,
+/// and stops no change: without a connection to GitHub, none could pass.
 ///
 /// # Errors
 /// If the workspace does not compile, or a suite fails.
@@ -46,9 +47,9 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         Suite::new("compile", e2e::build(root)),
     ]]);
     if runner.has_failed() {
-        return runner.finish();
+        return runner.finish().map(drop);
     }
-    let e2e = |name, args: &[&str]| {
+    let e2e = |name: &str, args: &[&str]| {
         let mut program = e2e::program(root);
         program.args(args);
         Suite::new(name, program)
@@ -76,6 +77,8 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         ],
         vec![
             Suite::new("install tools", xtask(root, &TOOLS)),
+            Suite::new("advisories", xtask(root, &["advisories"])),
+            Suite::new("records of releases", xtask(root, &["records"])),
             e2e("differential", &["differential", "--seeds=2"]),
             e2e("JSON gateway", &["gateway"]),
             e2e("etcdctl on ferrod", &["etcdctl"]),
@@ -92,7 +95,11 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     if let Some(cache) = &cache {
         cache.store()?;
     }
-    runner.finish()
+    let not_run = runner.finish()?;
+    if !not_run.is_empty() {
+        println!("NOT RUN: {}", not_run.join(", "));
+    }
+    Ok(())
 }
 
 fn tests(root: &Path) -> Command {

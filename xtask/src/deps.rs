@@ -1,5 +1,5 @@
-//! `cargo xtask deps`: checks the dependencies between crates, and the licences, versions and
-//! advisories of third-party ones.
+//! `cargo xtask deps`: checks the dependencies between crates, and the licences and versions of
+//! third-party ones.
 
 mod arrows;
 mod deny;
@@ -10,6 +10,7 @@ use anyhow::{Result, ensure};
 
 use crate::metadata::{Metadata, Package};
 use crate::shell;
+pub(crate) use deny::advisories;
 
 /// Crates that are useful without the server.
 const LIBRARIES: [&str; 6] = ["client", "lease", "mvcc", "node", "wal", "watch"];
@@ -25,8 +26,7 @@ pub(crate) enum Alone {
     Everything,
 }
 
-/// Checks the manifests, and compiles some crates on their own, if any. With these, it also checks
-/// advisories, which takes a connection to GitHub.
+/// Checks the manifests, and compiles some crates on their own, if any.
 pub(crate) fn run(root: &Path, alone: Alone) -> Result<()> {
     let metadata = Metadata::read(root)?;
     let mut faults = arrows::faults(&metadata);
@@ -39,7 +39,7 @@ pub(crate) fn run(root: &Path, alone: Alone) -> Result<()> {
         "{} faults in the manifests",
         faults.len()
     );
-    deny::check(root, alone != Alone::Nothing)?;
+    deny::check(root)?;
     let is_wanted = |package: &Package| match alone {
         Alone::Nothing => false,
         Alone::Libraries => LIBRARIES.contains(&package.short_name()),

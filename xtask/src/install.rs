@@ -4,18 +4,21 @@
 //! All versions are fixed, nothing is installed outside of `target/`, and installed tools are kept.
 
 mod browser;
+mod cargo;
 mod conda;
 mod etcd_client;
 mod go;
 mod node;
 mod prometheus;
 mod python;
+mod released;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
 
+use crate::not_run::NotRun;
 use crate::shell;
 
 /// A tool for the end-to-end suites.
@@ -67,10 +70,15 @@ pub(crate) enum Tool {
     CertManager,
     /// The tool of Prometheus that checks alert rules
     Prometheus,
+    /// ferrod and ferroctl of the released commit, built from the history
+    Released,
+    /// cargo-semver-checks, which compares public interfaces
+    SemverChecks,
+    /// cargo-fuzz
+    Fuzz,
 }
 
-/// What `cargo xtask e2e` needs. The others are for `cargo xtask users` and `cargo xtask package`,
-/// which install them themselves.
+/// What `cargo xtask e2e` needs. The others are for commands that install them themselves.
 const ALL: [Tool; 10] = [
     Tool::Etcd,
     Tool::Etcd35,
@@ -102,14 +110,16 @@ const HELM: &str = "kubernetes-helm=4.2.0";
 /// are installed nevertheless.
 ///
 /// # Errors
-/// The last error.
+/// The last error. One that says "not run" hides no other.
 pub(crate) fn run(root: &Path, names: &[Tool]) -> Result<()> {
     let names = if names.is_empty() { &ALL[..] } else { names };
     let mut result = Ok(());
     for tool in names {
         if let Err(error) = ensure(root, *tool) {
             eprintln!("{error:#}");
-            result = Err(error);
+            if result.is_ok() || !error.is::<NotRun>() {
+                result = Err(error);
+            }
         }
     }
     result
@@ -166,6 +176,15 @@ pub(crate) fn ensure(root: &Path, tool: Tool) -> Result<()> {
         Tool::Helm => once(&folder, HELM, |folder| conda::install(folder, HELM)),
         // Any version checks the rules.
         Tool::Prometheus => once(&folder, "any", prometheus::install),
+        Tool::Released => once(&folder, crate::released::COMMIT, |folder| {
+            released::install(root, folder)
+        }),
+        Tool::SemverChecks => once(&folder, cargo::SEMVER_CHECKS, |folder| {
+            cargo::install(folder, cargo::SEMVER_CHECKS)
+        }),
+        Tool::Fuzz => once(&folder, cargo::FUZZ, |folder| {
+            cargo::install(folder, cargo::FUZZ)
+        }),
     }
     .with_context(|| format!("install {tool:?}"))
 }
@@ -221,6 +240,9 @@ pub(crate) fn folder(root: &Path, tool: Tool) -> PathBuf {
         Tool::Helm => "helm",
         Tool::CertManager => "cert-manager",
         Tool::Prometheus => "prometheus",
+        Tool::Released => "released",
+        Tool::SemverChecks => "semver-checks",
+        Tool::Fuzz => "fuzz",
     })
 }
 

@@ -7,13 +7,18 @@ mod ci;
 mod cluster;
 mod codegen;
 mod deps;
+mod dockerfile;
 mod e2e;
+mod fuzz;
 mod guarantees;
 mod install;
+mod interfaces;
 mod metadata;
 mod names;
 mod nightly;
+mod not_run;
 mod package;
+mod released;
 mod shell;
 mod sim;
 mod sizes;
@@ -39,8 +44,14 @@ struct Cli {
 enum Command {
     /// The tests that each change must pass, within 35 minutes
     Ci,
-    /// All tests at length, for hours
-    Nightly,
+    /// All tests at length, in parts of up to an hour
+    Nightly {
+        /// The parts to run; all if none is given
+        parts: Vec<String>,
+        /// Only print the parts and their suites
+        #[arg(long, conflicts_with = "parts")]
+        list: bool,
+    },
     /// Quick checks while you work: rules, lints, and unit tests of changed crates
     Check,
     /// Checks that need no compiler: format, dependencies between crates, leftovers
@@ -49,14 +60,39 @@ enum Command {
     Codegen,
     /// Checks dependencies between crates, licences and duplicate versions
     Deps {
-        /// Also check advisories, and compile the crates that are useful without the server, each
-        /// on its own
+        /// Also compile the crates that are useful without the server, each on its own
         #[arg(long)]
         libraries: bool,
         /// The same with all crates
         #[arg(long)]
         full: bool,
     },
+    /// Checks that no dependency has a known vulnerability; needs a connection to GitHub
+    Advisories,
+    /// Compares the public interfaces of the crates with those of a release
+    Interfaces {
+        /// The crates, such as `wal`; all if none is given
+        names: Vec<String>,
+        /// The commit of the release
+        #[arg(long, default_value = released::COMMIT)]
+        against: String,
+    },
+    /// Runs a fuzz target; needs a nightly compiler
+    Fuzz {
+        /// A target in `fuzz/fuzz_targets`; without one, all are only compiled
+        target: Option<String>,
+        /// How long it runs
+        #[arg(long, default_value_t = 10)]
+        minutes: u64,
+    },
+    /// Executes the commands of the Dockerfile in a fresh Debian root; needs root and debootstrap
+    Dockerfile {
+        /// The file, from the root of the repository
+        #[arg(default_value = "deploy/Dockerfile")]
+        file: std::path::PathBuf,
+    },
+    /// Checks that no fixture of a release and no line of its list was changed or removed
+    Records,
     /// Finds leftovers, missing docs, undocumented guarantees and names with two meanings; long
     /// files and functions are only reported
     Tidy,
@@ -130,7 +166,11 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("xtask: {error:#}");
-            ExitCode::FAILURE
+            if error.is::<not_run::NotRun>() {
+                ExitCode::from(not_run::EXIT_CODE)
+            } else {
+                ExitCode::FAILURE
+            }
         }
     }
 }
@@ -141,7 +181,8 @@ fn run(command: Command) -> Result<()> {
         .expect("xtask lies in the workspace");
     match command {
         Command::Ci => ci::run(root),
-        Command::Nightly => nightly::run(root),
+        Command::Nightly { list: true, .. } => nightly::list(root),
+        Command::Nightly { parts, .. } => nightly::run(root, &parts),
         Command::Check => check::run(root),
         Command::Rules => check::rules(root),
         Command::Codegen => codegen::run(root),
@@ -153,6 +194,11 @@ fn run(command: Command) -> Result<()> {
             };
             deps::run(root, alone)
         }
+        Command::Advisories => deps::advisories(root),
+        Command::Interfaces { names, against } => interfaces::run(root, &against, &names),
+        Command::Fuzz { target, minutes } => fuzz::run(root, target.as_deref(), minutes),
+        Command::Dockerfile { file } => dockerfile::run(root, &file),
+        Command::Records => released::check_records(root),
         Command::Tidy => tidy::run(root),
         Command::E2e { args } => e2e::run(root, &args),
         Command::Certs { folder } => {

@@ -1,120 +1,131 @@
-//! `cargo xtask nightly`: runs all tests at length. Suites run one after the other, so that they do
-//! not disturb each other's timing. It takes hours.
+//! `cargo xtask nightly`: runs all tests at length, in parts that are planned for an hour each on
+//! two cores (`nightly/parts.rs`).
 //!
-//! It begins with builds that `cargo xtask ci` leaves out: the optimised programs for users, and
-//! each crate on its own. All suites then run on these programs. The simulator runs more seeds,
-//! each of them twice, and must find every mutant.
+//! The part `build` makes the optimised programs for users, on which the end-to-end suites run.
+//! Suites run one after the other, so that they do not disturb each other's timing.
+
+mod parts;
 
 use std::path::Path;
-use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
-use crate::suites::{Runner, Suite, xtask};
-use crate::{e2e, shell, sizes, users};
+use crate::not_run::NotRun;
+use crate::shell;
+use crate::suites::Runner;
+use parts::Part;
 
-/// Seeds of simulated clusters.
-const SEEDS: &str = "--seeds=0..3000";
+/// Prints the parts with their suites.
+pub(crate) fn list(root: &Path) -> Result<()> {
+    for part in parts::all(root)? {
+        let suites = part.stages.iter().flatten().flatten();
+        let names: Vec<&str> = suites.map(|suite| suite.name.as_str()).collect();
+        println!("{:16} {}", part.name, names.join(", "));
+    }
+    Ok(())
+}
 
-/// Names of ignored tests that only measure, or that are part of another test.
-const NOT_TESTS: [&str; 4] = [
-    "--skip=measure",
-    "--skip=child",
-    "--skip=speed",
-    "--skip=thousands",
-];
-
-/// Suites of the program `e2e`, with their arguments.
-const SUITES: &[(&str, &[&str])] = &[
-    ("differential", &["differential", "--seeds=20"]),
-    ("JSON gateway", &["gateway"]),
-    ("etcdctl on ferrod", &["etcdctl"]),
-    ("ferroctl on both", &["ferroctl"]),
-    ("locks and mirrors", &["interop"]),
-    ("backups", &["backups", "--seeds=20"]),
-    ("disaster drill", &["drill", "--objects=100000"]),
-    ("foreign clients", &["clients"]),
-    ("judges", &["judges"]),
-    ("kills", &["crash", "--rounds=3000"]),
-    ("failpoints", &["failpoints"]),
-    ("cluster", &["cluster", "--rounds=3"]),
-    ("failover", &["failover", "--kills=50"]),
-    ("bad neighbours", &["neighbours"]),
-    ("upkeep", &["upkeep", "--leases=1000000", "--keys=100000"]),
-    ("beside etcd", &["beside-etcd"]),
-    ("data from etcd", &["from-etcd", "--seeds=50"]),
-    (
-        "data from etcd 3.5",
-        &["from-etcd", "--seeds=10", "--from-3-5"],
-    ),
-    ("certificates", &["tls"]),
-    ("chains against Go", &["chains", "--chains=20000"]),
-    ("server names", &["server-names"]),
-    ("silent connections", &["tls", "--silent=50000"]),
-    ("dashboard", &["dashboard", "--keys=1000000"]),
-    ("members", &["members"]),
-    ("life cycle", &["life-cycle"]),
-    ("damage", &["damage"]),
-    ("discovery", &["discovery"]),
-    ("pods", &["pods"]),
-    ("operation on etcd", &["operation"]),
-    ("proxies", &["proxies"]),
-    ("bad input", &["bad-input"]),
-];
-
-/// Runs all suites, even if one fails, and prints their times.
+/// Runs the parts with these names, or all if there are none. Goes on if a suite fails.
 ///
 /// # Errors
-/// If a suite fails.
-pub(crate) fn run(root: &Path) -> Result<()> {
-    let runner = Runner::new(shell::target(root).join("nightly"))?;
-    let mut long = shell::cargo(root);
-    long.args(["test", "--workspace", "--", "--ignored"])
-        .args(NOT_TESTS);
-    let mut package = shell::cargo(root);
-    package.args([
-        "package",
-        "--workspace",
-        "--exclude=ferrod-tests",
-        "--exclude=xtask",
-        "--allow-dirty",
-    ]);
-    let mut suites = vec![
-        Suite::new("compile", e2e::build(root)),
-        Suite::new("compile for users", sizes::build(root)),
-        Suite::new("sizes", xtask(root, &["sizes"])),
-        Suite::new("each crate alone", xtask(root, &["deps", "--full"])),
-        Suite::new("packages of crates", package),
-        Suite::new(
-            "packages",
-            xtask(root, &["package", "chart", "deb", "image"]),
-        ),
-        Suite::new("install tools", xtask(root, &["install"])),
-        Suite::new("long tests", long),
-        Suite::new(
-            "simulated clusters",
-            xtask(root, &["sim", SEEDS, "--twice"]),
-        ),
-        Suite::new(
-            "mutants",
-            xtask(root, &["sim", "--mutants=all", "--minutes=10"]),
-        ),
-    ];
-    let folder = shell::target(root).join("dist");
-    let mut add = |name, mut program: Command| {
-        program
-            .env("FERROD_BIN", folder.join("ferrod"))
-            .env("FERROCTL_BIN", folder.join("ferroctl"));
-        suites.push(Suite::new(name, program));
+/// If a suite fails; otherwise [`NotRun`] if one could not run.
+pub(crate) fn run(root: &Path, names: &[String]) -> Result<()> {
+    let (mut failed, mut incomplete) = (Vec::new(), Vec::new());
+    for Part { name, stages } in choose(parts::all(root)?, names)? {
+        println!("part {name}");
+        let runner = Runner::new(shell::target(root).join("nightly").join(&name))?;
+        stages.into_iter().for_each(|lanes| runner.run(lanes));
+        match runner.finish() {
+            Ok(not_run) if not_run.is_empty() => {}
+            Ok(not_run) => incomplete.extend(not_run),
+            Err(error) => failed.push(format!("part {name}: {error}")),
+        }
+    }
+    ensure!(failed.is_empty(), "{}", failed.join("\n"));
+    ensure!(incomplete.is_empty(), NotRun(incomplete.join(", ")));
+    Ok(())
+}
+
+/// A name such as `sim` chooses `sim-1`, `sim-2` and so on.
+fn choose(mut parts: Vec<Part>, names: &[String]) -> Result<Vec<Part>> {
+    let is_called = |part: &Part, name: &str| {
+        let rest = part.name.strip_prefix(name);
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
     };
-    for (name, args) in SUITES {
-        let mut program = e2e::program(root);
-        program.args(*args);
-        add(name, program);
+    for name in names {
+        ensure!(
+            parts.iter().any(|part| is_called(part, name)),
+            "there is no part {name}; `cargo xtask nightly --list` shows them"
+        );
     }
-    for (name, _) in users::SOFTWARE {
-        add(name, xtask(root, &["users", name]));
+    parts.retain(|part| names.is_empty() || names.iter().any(|name| is_called(part, name)));
+    Ok(parts)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{fuzz, users};
+
+    fn root() -> &'static Path {
+        Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
     }
-    runner.run(vec![suites]);
-    runner.finish()
+
+    fn chosen(names: &[&str]) -> Result<Vec<Part>> {
+        let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
+        choose(parts::all(root())?, &names)
+    }
+
+    /// The command lines of the parts.
+    fn commands(names: &[&str]) -> Vec<String> {
+        let parts = chosen(names).unwrap();
+        let suites = parts
+            .iter()
+            .flat_map(|part| &part.stages)
+            .flatten()
+            .flatten();
+        suites
+            .flat_map(|suite| &suite.commands)
+            .map(shell::show)
+            .collect()
+    }
+
+    #[test]
+    fn parts_are_chosen_by_name() {
+        assert_eq!(
+            chosen(&[]).unwrap().len(),
+            parts::all(root()).unwrap().len()
+        );
+        assert_eq!(chosen(&["sim-2", "kills"]).unwrap().len(), 2);
+        assert!(chosen(&["si"]).is_err());
+    }
+
+    #[test]
+    fn the_parts_of_the_simulator_have_ten_thousand_different_seeds() {
+        let mut next = 0;
+        for command in commands(&["sim"]) {
+            let range = command.split_once("--seeds=").unwrap().1;
+            let (low, high) = range.split_once("..").unwrap();
+            assert_eq!(low.parse(), Ok(next));
+            next = high.parse().unwrap();
+        }
+        assert_eq!(next, 10_000);
+    }
+
+    #[test]
+    fn each_fuzz_target_and_each_software_runs_once() {
+        let commands = commands(&[]);
+        let targets = fuzz::targets(root()).unwrap();
+        assert!(!targets.is_empty());
+        let targets = targets
+            .iter()
+            .map(|name| format!(" fuzz {name} --minutes=10"));
+        let software = users::SOFTWARE
+            .iter()
+            .map(|(name, _)| format!(" users {name}"));
+        for wanted in targets.chain(software) {
+            let found = commands.iter().filter(|command| command.ends_with(&wanted));
+            assert_eq!(found.count(), 1, "{wanted}");
+        }
+    }
 }

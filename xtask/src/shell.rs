@@ -5,6 +5,8 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
+use crate::not_run::{self, NotRun};
+
 /// The cargo that runs this program, or the one in the search path.
 pub(crate) fn cargo(root: &Path) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
@@ -15,9 +17,18 @@ pub(crate) fn cargo(root: &Path) -> Command {
 /// Prints and runs a command.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
     eprintln!("+ {}", show(command));
+    wait(command)
+}
+
+/// Runs a command. If it says that it could not run its check, the error is [`NotRun`].
+pub(crate) fn wait(command: &mut Command) -> Result<()> {
     let status = command
         .status()
         .with_context(|| format!("start {}", show(command)))?;
+    ensure!(
+        status.code() != Some(not_run::EXIT_CODE.into()),
+        NotRun(show(command))
+    );
     ensure!(status.success(), "{} ended with {status}", show(command));
     Ok(())
 }

@@ -10,22 +10,50 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use comfy_table::{CellAlignment, Table, presets};
 
+use crate::not_run::NotRun;
+
 /// Lines of a failed suite's log that are printed.
 const LINES_SHOWN: usize = 300;
 
 /// Commands that run one after the other. The first that fails ends the suite.
 #[derive(Debug)]
 pub(crate) struct Suite {
-    pub(crate) name: &'static str,
+    pub(crate) name: String,
     pub(crate) commands: Vec<Command>,
 }
 
 /// The result of a suite.
 #[derive(Debug)]
 struct Outcome {
-    name: &'static str,
-    passed: bool,
+    name: String,
+    verdict: Verdict,
     took: Duration,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Passed,
+    /// The suite has found no fault, but could not check all that it should.
+    NotRun,
+    Failed,
+}
+
+impl Verdict {
+    fn of(result: &Result<()>) -> Verdict {
+        match result {
+            Ok(()) => Verdict::Passed,
+            Err(error) if error.is::<NotRun>() => Verdict::NotRun,
+            Err(_) => Verdict::Failed,
+        }
+    }
+
+    fn text(self) -> &'static str {
+        match self {
+            Verdict::Passed => "passed",
+            Verdict::NotRun => "NOT RUN",
+            Verdict::Failed => "FAILED",
+        }
+    }
 }
 
 /// Runs suites and records their results.
@@ -38,8 +66,8 @@ pub(crate) struct Runner {
 
 impl Suite {
     /// A suite of one command.
-    pub(crate) fn new(name: &'static str, command: Command) -> Suite {
-        let commands = vec![command];
+    pub(crate) fn new(name: &str, command: Command) -> Suite {
+        let (name, commands) = (name.to_owned(), vec![command]);
         Suite { name, commands }
     }
 }
@@ -69,40 +97,45 @@ impl Runner {
     pub(crate) fn has_failed(&self) -> bool {
         self.outcomes
             .lock()
-            .is_ok_and(|outcomes| outcomes.iter().any(|o| !o.passed))
+            .is_ok_and(|outcomes| outcomes.iter().any(|o| o.verdict == Verdict::Failed))
     }
 
-    /// Prints the table of times.
+    /// Prints the table of times, and returns the suites that could not run.
     ///
     /// # Errors
     /// If a suite has failed.
-    pub(crate) fn finish(self) -> Result<()> {
+    pub(crate) fn finish(self) -> Result<Vec<String>> {
         let outcomes = self.outcomes.into_inner().unwrap_or_default();
         let mut table = Table::new();
         table
             .load_preset(presets::ASCII_MARKDOWN)
             .set_header(["Suite", "Result", "Time"]);
         for outcome in &outcomes {
-            let result = if outcome.passed { "passed" } else { "FAILED" };
-            table.add_row([outcome.name, result, &minutes(outcome.took)]);
+            table.add_row([
+                &outcome.name,
+                outcome.verdict.text(),
+                &minutes(outcome.took),
+            ]);
         }
         table.add_row(["all, side by side", "", &minutes(self.start.elapsed())]);
         if let Some(times) = table.column_mut(2) {
             times.set_cell_alignment(CellAlignment::Right);
         }
         println!("\n{table}\n");
-        let failed: Vec<_> = outcomes
-            .iter()
-            .filter(|o| !o.passed)
-            .map(|o| o.name)
-            .collect();
+        let names = |verdict| -> Vec<String> {
+            let found = outcomes.iter().filter(|outcome| outcome.verdict == verdict);
+            found.map(|outcome| outcome.name.clone()).collect()
+        };
+        let [passed, not_run, failed] =
+            [Verdict::Passed, Verdict::NotRun, Verdict::Failed].map(names);
         println!(
-            "{} passed, {} failed",
-            outcomes.len() - failed.len(),
-            failed.len()
+            "{} passed, {} failed, {} not run",
+            passed.len(),
+            failed.len(),
+            not_run.len()
         );
         ensure!(failed.is_empty(), "failed suites: {}", failed.join(", "));
-        Ok(())
+        Ok(not_run)
     }
 
     fn run_suite(&self, suite: Suite) {
@@ -115,9 +148,9 @@ impl Runner {
         let took = start.elapsed();
         let text = String::from_utf8_lossy(&std::fs::read(&log).unwrap_or_default()).into_owned();
         let closing = closing_line(&text);
+        let verdict = Verdict::of(&result);
         match &result {
-            Ok(()) => println!("{}: passed in {}: {closing}", suite.name, minutes(took)),
-            Err(error) => {
+            Err(error) if verdict == Verdict::Failed => {
                 println!(
                     "{}: FAILED in {}: {error:#}\n--- from {}\n{}\n---",
                     suite.name,
@@ -126,10 +159,16 @@ impl Runner {
                     failures(&text).join("\n")
                 );
             }
+            _ => println!(
+                "{}: {} in {}: {closing}",
+                suite.name,
+                verdict.text(),
+                minutes(took)
+            ),
         }
         let outcome = Outcome {
             name: suite.name,
-            passed: result.is_ok(),
+            verdict,
             took,
         };
         if let Ok(mut outcomes) = self.outcomes.lock() {
@@ -153,14 +192,7 @@ fn run_all(commands: Vec<Command>, log: &Path) -> Result<()> {
             .stdin(Stdio::null())
             .stdout(file.try_clone()?)
             .stderr(file.try_clone()?);
-        let status = command
-            .status()
-            .with_context(|| crate::shell::show(&command))?;
-        ensure!(
-            status.success(),
-            "{} ended with {status}",
-            crate::shell::show(&command)
-        );
+        crate::shell::wait(&mut command)?;
     }
     Ok(())
 }
@@ -222,6 +254,25 @@ fn now() -> Instant {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn finish(exit_codes: &[u8]) -> Result<Vec<String>> {
+        let logs = tempfile::tempdir()?;
+        let runner = Runner::new(logs.path().to_owned())?;
+        let suite = |code| {
+            let (name, mut shell) = (format!("exit {code}"), Command::new("sh"));
+            shell.args(["-c", &name]);
+            Suite::new(&name, shell)
+        };
+        runner.run(vec![exit_codes.iter().map(suite).collect()]);
+        runner.finish()
+    }
+
+    #[test]
+    fn a_suite_that_could_not_run_has_neither_passed_nor_failed() {
+        assert_eq!(finish(&[0, 77]).unwrap(), ["exit 77"]);
+        let error = finish(&[77, 1, 0]).unwrap_err();
+        assert_eq!(error.to_string(), "failed suites: exit 1");
+    }
 
     #[test]
     fn results_of_many_test_programs_are_added_up() {

@@ -1,0 +1,118 @@
+//! `cargo xtask interfaces`: compares the public interface of each crate with that of a release, by
+//! cargo-semver-checks.
+//!
+//! That tool would compile each crate on its own, twice, with all its dependencies. So rustdoc
+//! describes each workspace at once here, and the tool only compares the descriptions.
+
+mod report;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+
+use crate::install::{self, Tool};
+use crate::metadata::Metadata;
+use crate::{released, shell};
+
+/// The breaks that cannot be mended, with their reasons.
+const EXCEPTIONS: &str = "xtask/src/interfaces/exceptions.txt";
+
+/// The tool needs private and hidden items to judge the public ones.
+const RUSTDOC_FLAGS: &str = "-Zunstable-options --output-format=json --document-private-items \
+                             --document-hidden-items --cap-lints=allow";
+
+/// Compares the crates with these names, or all that `commit` has if there are none.
+///
+/// # Errors
+/// If a program for `commit` may not compile any more, or an exception is not needed.
+pub(crate) fn run(root: &Path, commit: &str, names: &[String]) -> Result<()> {
+    let folder = shell::target(root).join("interfaces");
+    let source = folder.join("source");
+    released::unpack(root, commit, &source)?;
+    install::ensure(root, Tool::SemverChecks)?;
+    let program = install::folder(root, Tool::SemverChecks).join("bin/cargo-semver-checks");
+    let names = if names.is_empty() {
+        &libraries(&source)?
+    } else {
+        names
+    };
+    // Cargo would take the crates of one workspace for those of the other in a shared folder.
+    let old = describe(&source, &folder.join(commit), names)?;
+    let new = describe(root, &folder.join("current"), names)?;
+    let mut breaks = BTreeSet::new();
+    for name in names {
+        let file = format!("ferrod_{name}.json");
+        let found = compare(&program, &old.join(&file), &new.join(&file));
+        let found = found.with_context(|| format!("compare {name}"))?;
+        println!("interfaces: {name}: {} breaks", found.len());
+        breaks.extend(found.iter().map(|found| format!("{name}: {found}")));
+    }
+    let exceptions = std::fs::read_to_string(root.join(EXCEPTIONS))?;
+    let exceptions = report::exceptions(&exceptions).context(EXCEPTIONS)?;
+    let new_breaks = breaks.difference(&exceptions);
+    let mut faults: Vec<String> = new_breaks.map(|line| format!("broken: {line}")).collect();
+    // A later commit has some of the breaks itself.
+    if commit == released::COMMIT {
+        let is_compared = |line: &&String| names.iter().any(|n| line.starts_with(&format!("{n}:")));
+        let unused = exceptions.difference(&breaks).filter(is_compared);
+        faults.extend(unused.map(|line| format!("needless in {EXCEPTIONS}: {line}")));
+    }
+    ensure!(faults.is_empty(), "{}", faults.join("\n"));
+    let (crates, known) = (names.len(), breaks.len());
+    println!("interfaces: {crates} crates are as in {commit}, with {known} exceptions");
+    Ok(())
+}
+
+/// The short names of the libraries in a workspace.
+fn libraries(workspace: &Path) -> Result<Vec<String>> {
+    let metadata = Metadata::read(workspace)?;
+    let names = metadata
+        .members()
+        .filter_map(|p| p.name.strip_prefix("ferrod-"));
+    Ok(names
+        .filter(|name| *name != "tests")
+        .map(str::to_owned)
+        .collect())
+}
+
+/// Lets rustdoc describe the crates, and returns the folder with its files.
+fn describe(workspace: &Path, target: &Path, names: &[String]) -> Result<PathBuf> {
+    shell::run(
+        shell::cargo(workspace)
+            .args([
+                "doc",
+                "--quiet",
+                "--locked",
+                "--no-deps",
+                "--lib",
+                "--all-features",
+            ])
+            .args(names.iter().map(|name| format!("--package=ferrod-{name}")))
+            .arg("--target-dir")
+            .arg(target)
+            // Stable rustdoc writes JSON only with this.
+            .env("RUSTC_BOOTSTRAP", "1")
+            .env("RUSTDOCFLAGS", RUSTDOC_FLAGS),
+    )?;
+    Ok(target.join("doc"))
+}
+
+fn compare(program: &Path, old: &Path, new: &Path) -> Result<Vec<String>> {
+    let output = Command::new(program)
+        .args(["semver-checks", "--release-type=minor", "--color=never"])
+        .arg("--baseline-rustdoc")
+        .arg(old)
+        .arg("--current-rustdoc")
+        .arg(new)
+        .output()?;
+    let breaks = report::breaks(&String::from_utf8(output.stdout)?);
+    ensure!(
+        output.status.success() == breaks.is_empty(),
+        "cargo-semver-checks ended with {}: {}",
+        output.status,
+        String::from_utf8_lossy(&output.stderr)
+    );
+    Ok(breaks)
+}

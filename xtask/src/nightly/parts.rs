@@ -1,0 +1,242 @@
+//! The parts of the nightly run, and their suites.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::Result;
+
+use crate::suites::{Suite, xtask};
+use crate::{e2e, fuzz, shell, sizes, users};
+
+/// Seeds of simulated clusters. Each runs twice, and 1,500 runs take nine minutes of one core.
+const SEEDS: usize = 10_000;
+const SEEDS_PER_PART: usize = 4_000;
+
+/// Two fuzz targets run at a time, for ten minutes.
+const TARGETS_PER_PART: usize = 6;
+
+/// Names of ignored tests that only measure, or that are part of another test.
+const NOT_TESTS: [&str; 4] = ["measure", "child", "speed", "thousands"];
+
+/// Names of the ignored tests of log and database. The others are a part of their own.
+const STORAGE_TESTS: [&str; 3] = [
+    "no_flipped_bit",
+    "agrees_with_the_model",
+    "every_synced_batch",
+];
+
+/// The name of a suite of the program `e2e`, and its arguments.
+type EndToEnd = (&'static str, &'static str);
+
+/// The parts that consist of such suites.
+const END_TO_END: &[(&str, &[EndToEnd])] = &[
+    (
+        "etcd",
+        &[
+            ("differential", "differential --seeds=20"),
+            ("JSON gateway", "gateway"),
+            ("etcdctl on ferrod", "etcdctl"),
+            ("ferroctl on both", "ferroctl"),
+            ("locks and mirrors", "interop"),
+            ("foreign clients", "clients"),
+            ("beside etcd", "beside-etcd"),
+            ("operation on etcd", "operation"),
+        ],
+    ),
+    ("judges", &[("judges", "judges")]),
+    (
+        "data",
+        &[
+            ("backups", "backups --seeds=20"),
+            ("disaster drill", "drill --objects=100000"),
+            ("data from etcd", "from-etcd --seeds=50"),
+            ("data from etcd 3.5", "from-etcd --seeds=10 --from-3-5"),
+            ("damage", "damage"),
+        ],
+    ),
+    ("kills", &[("kills", "crash --rounds=3000")]),
+    (
+        "cluster",
+        &[
+            ("failpoints", "failpoints"),
+            ("cluster", "cluster --rounds=3"),
+            ("failover", "failover --kills=50"),
+            ("members", "members"),
+            ("discovery", "discovery"),
+            ("pods", "pods"),
+        ],
+    ),
+    ("life-cycle", &[("life cycle", "life-cycle")]),
+    (
+        "load",
+        &[
+            ("bad neighbours", "neighbours"),
+            ("upkeep", "upkeep --leases=1000000 --keys=100000"),
+            ("dashboard", "dashboard --keys=1000000"),
+            ("proxies", "proxies"),
+            ("bad input", "bad-input"),
+        ],
+    ),
+    (
+        "tls",
+        &[
+            ("certificates", "tls"),
+            ("chains against Go", "chains --chains=20000"),
+            ("server names", "server-names"),
+            ("silent connections", "tls --silent=50000"),
+        ],
+    ),
+];
+
+/// Suites that run under one name.
+#[derive(Debug)]
+pub(super) struct Part {
+    pub(super) name: String,
+    /// Stages run one after the other, and the lanes of a stage side by side.
+    pub(super) stages: Vec<Vec<Vec<Suite>>>,
+}
+
+impl Part {
+    fn new(name: impl Into<String>, suites: Vec<Suite>) -> Part {
+        Part {
+            name: name.into(),
+            stages: vec![vec![suites]],
+        }
+    }
+
+    /// A part that needs the programs and the tools. After the parts `build` and `tools`, their
+    /// steps take seconds.
+    fn on_programs(root: &Path, name: &str, suites: Vec<Suite>) -> Part {
+        let commands = vec![
+            e2e::build(root),
+            sizes::build(root),
+            xtask(root, &["install"]),
+        ];
+        let prepare = Suite {
+            name: "prepare".to_owned(),
+            commands,
+        };
+        Part::new(name, std::iter::once(prepare).chain(suites).collect())
+    }
+}
+
+/// All parts, in the order in which they run.
+pub(super) fn all(root: &Path) -> Result<Vec<Part>> {
+    let mut parts = builds(root);
+    parts.extend(long_tests(root));
+    parts.extend(simulator(root));
+    parts.extend(fuzzing(root)?);
+    for (name, suites) in END_TO_END {
+        let suites = suites.iter().map(|suite| end_to_end(root, suite));
+        parts.push(Part::on_programs(root, name, suites.collect()));
+    }
+    let mut upgrade = end_to_end(root, &("rolling upgrade", "upgrade"));
+    // Without the released programs the suite ends here, as not run.
+    upgrade
+        .commands
+        .insert(0, xtask(root, &["install", "released"]));
+    parts.push(Part::on_programs(root, "upgrade", vec![upgrade]));
+    parts.extend(software(root));
+    Ok(parts)
+}
+
+fn builds(root: &Path) -> Vec<Part> {
+    let task = |name: &str, args: &[&str]| Suite::new(name, xtask(root, args));
+    let mut package = shell::cargo(root);
+    package.args(["package", "--workspace", "--allow-dirty"]);
+    package.args(["--exclude=ferrod-tests", "--exclude=xtask"]);
+    let build = vec![
+        Suite::new("compile", e2e::build(root)),
+        Suite::new("compile for users", sizes::build(root)),
+        task("sizes", &["sizes"]),
+    ];
+    let crates = vec![
+        task("advisories", &["advisories"]),
+        task("each crate alone", &["deps", "--full"]),
+    ];
+    let packages = vec![
+        Suite::new("packages of crates", package),
+        task("packages", &["package", "chart", "deb", "image"]),
+    ];
+    vec![
+        Part::new("build", build),
+        Part::new("tools", vec![task("install tools", &["install"])]),
+        Part::new("crates", crates),
+        Part::new("interfaces", vec![task("interfaces", &["interfaces"])]),
+        Part::new("packages", packages),
+        Part::new("dockerfile", vec![task("Dockerfile", &["dockerfile"])]),
+    ]
+}
+
+fn long_tests(root: &Path) -> [Part; 2] {
+    let part = |name: &str, only: &[&str], skipped: &[&str]| {
+        let mut test = shell::cargo(root);
+        test.args(["test", "--workspace", "--no-fail-fast", "--", "--ignored"]);
+        let skipped = NOT_TESTS.iter().chain(skipped);
+        test.args(only)
+            .args(skipped.map(|name| format!("--skip={name}")));
+        Part::new(name, vec![Suite::new("long tests", test)])
+    };
+    [
+        part("tests-storage", &STORAGE_TESTS, &[]),
+        part("tests-others", &[], &STORAGE_TESTS),
+    ]
+}
+
+fn simulator(root: &Path) -> Vec<Part> {
+    let mut parts = Vec::new();
+    for (number, low) in (1..).zip((0..SEEDS).step_by(SEEDS_PER_PART)) {
+        let seeds = format!("{low}..{}", SEEDS.min(low + SEEDS_PER_PART));
+        let sim = xtask(root, &["sim", "--twice", &format!("--seeds={seeds}")]);
+        let suite = Suite::new(&format!("seeds {seeds}"), sim);
+        parts.push(Part::new(format!("sim-{number}"), vec![suite]));
+    }
+    let mutants = xtask(root, &["sim", "--mutants=all", "--minutes=10"]);
+    parts.push(Part::new("mutants", vec![Suite::new("mutants", mutants)]));
+    parts
+}
+
+fn fuzzing(root: &Path) -> Result<Vec<Part>> {
+    let targets = fuzz::targets(root)?;
+    let part = |(number, targets): (usize, &[String])| {
+        let compile = Suite::new("compile", xtask(root, &["fuzz"]));
+        let suite = |name: &String| Suite::new(name, xtask(root, &["fuzz", name, "--minutes=10"]));
+        let lanes = targets.chunks(targets.len().div_ceil(2));
+        let lanes = lanes.map(|lane| lane.iter().map(suite).collect());
+        Part {
+            name: format!("fuzz-{number}"),
+            stages: vec![vec![vec![compile]], lanes.collect()],
+        }
+    };
+    Ok((1..)
+        .zip(targets.chunks(TARGETS_PER_PART))
+        .map(part)
+        .collect())
+}
+
+/// Each software is compiled or downloaded first, which takes longer than its scenario.
+fn software(root: &Path) -> impl Iterator<Item = Part> {
+    (1..)
+        .zip(users::SOFTWARE.chunks(3))
+        .map(|(number, software)| {
+            let suites = software.iter().map(|(name, _)| {
+                Suite::new(name, with_programs(root, xtask(root, &["users", name])))
+            });
+            Part::on_programs(root, &format!("users-{number}"), suites.collect())
+        })
+}
+
+fn end_to_end(root: &Path, (name, args): &EndToEnd) -> Suite {
+    let mut program = e2e::program(root);
+    program.args(args.split(' '));
+    Suite::new(name, with_programs(root, program))
+}
+
+/// Lets a suite test the programs for users.
+fn with_programs(root: &Path, mut suite: Command) -> Command {
+    let folder = shell::target(root).join("dist");
+    suite
+        .env("FERROD_BIN", folder.join("ferrod"))
+        .env("FERROCTL_BIN", folder.join("ferroctl"));
+    suite
+}
