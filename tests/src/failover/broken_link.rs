@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::clock::poll;
-use crate::harness::{Cluster, Faults, NetworkFaults, PATIENCE, run_test};
+use crate::harness::{Cluster, Faults, NetworkFaults, run_test};
 
 /// How long the others cannot reach the leader.
 const BROKEN: Duration = Duration::from_millis(300);
@@ -15,7 +14,7 @@ const BROKEN: Duration = Duration::from_millis(300);
 /// as soon as there is a way again.
 ///
 /// # Errors
-/// If it is refused, lost, or written twice.
+/// If it is refused, lost, or written twice, or the read after it fails.
 pub fn loses_no_write(binary: &Path) -> Result<()> {
     run_test(async |folder| {
         let mut cluster = Cluster::new(binary, folder, 3)?;
@@ -38,9 +37,8 @@ async fn break_and_put(cluster: &Cluster, network: &NetworkFaults, round: usize)
     tokio::time::sleep(BROKEN).await;
     network.clear();
     put.await?.context("the follower refuses a put")?;
-    // The broken connections may cause a second election, which ends a read with `leader changed`.
-    let found = poll(PATIENCE, async || follower.get(key.clone()).await.ok()).await;
-    let found = found.context("the follower never answers a get")?;
+    let found = follower.get(key).await;
+    let found = found.context("the follower refuses a get")?;
     let times = found.map_or(0, |kv| kv.version);
     ensure!(times == 1, "it was written {times} times");
     Ok(())
