@@ -13,6 +13,7 @@ mod network;
 mod random;
 mod script;
 
+pub use crate::compat::in_sim::*;
 pub use clock::SimClock;
 pub use disk::SimDisk;
 pub use disk_pace::DiskPace;

@@ -13,6 +13,7 @@ mod memory;
 
 use std::ops::ControlFlow;
 
+pub use crate::compat::in_backend::*;
 #[cfg(feature = "lmdb")]
 pub use lmdb::{CheckDepth, Checked, DefragProgress, Lmdb, LmdbOptions, RecoveredState};
 pub use memory::{BrokenCommit, Memory};

@@ -20,7 +20,14 @@ pub trait StateMachine: Send + 'static {
 
     /// Returns whether a membership change takes effect. The result may only depend on the entries
     /// applied so far. Not called for a change that raft has refused.
+    #[expect(deprecated, reason = "an implementation may have only the old name")]
     fn check_change(&mut self, change: &CommittedChange) -> bool {
+        self.judge_change(change)
+    }
+
+    #[deprecated(note = "use `check_change`")]
+    #[doc(hidden)]
+    fn judge_change(&mut self, change: &CommittedChange) -> bool {
         let _ = change;
         true
     }
@@ -71,12 +78,26 @@ pub trait Transport: Send + 'static {
     /// [`NodeHandle::snapshot_prepared`](crate::NodeHandle::snapshot_prepared) when it can be sent.
     ///
     /// If a transport does not support snapshots, that member never catches up.
+    #[expect(deprecated, reason = "an implementation may have only the old name")]
     fn prepare_snapshot(&mut self, to: MemberId) {
+        self.offer_state(to);
+    }
+
+    #[deprecated(note = "use `prepare_snapshot`")]
+    #[doc(hidden)]
+    fn offer_state(&mut self, to: MemberId) {
         let _ = to;
     }
 
     /// Drops the snapshot that is prepared for this member, or is being prepared.
+    #[expect(deprecated, reason = "an implementation may have only the old name")]
     fn cancel_snapshot(&mut self, to: MemberId) {
+        self.withdraw_state(to);
+    }
+
+    #[deprecated(note = "use `cancel_snapshot`")]
+    #[doc(hidden)]
+    fn withdraw_state(&mut self, to: MemberId) {
         let _ = to;
     }
 
@@ -84,7 +105,14 @@ pub trait Transport: Send + 'static {
     /// [`PeerBody::Snapshot`](crate::PeerBody::Snapshot). Must call
     /// [`NodeHandle::snapshot_sent`](crate::NodeHandle::snapshot_sent) at the end, also after a
     /// failure.
+    #[expect(deprecated, reason = "an implementation may have only the old name")]
     fn send_snapshot(&mut self, message: PeerMessage) {
+        self.send_state(message);
+    }
+
+    #[deprecated(note = "use `send_snapshot`")]
+    #[doc(hidden)]
+    fn send_state(&mut self, message: PeerMessage) {
         let _ = message;
     }
 
@@ -95,7 +123,14 @@ pub trait Transport: Send + 'static {
     }
 
     /// Deletes a received snapshot that is not needed.
+    #[expect(deprecated, reason = "an implementation may have only the old name")]
     fn discard_snapshot(&mut self, snapshot: &SnapshotMeta) {
+        self.state_refused(snapshot);
+    }
+
+    #[deprecated(note = "use `discard_snapshot`")]
+    #[doc(hidden)]
+    fn state_refused(&mut self, snapshot: &SnapshotMeta) {
         let _ = snapshot;
     }
 }

@@ -1,7 +1,7 @@
 //! The examples of commit 5a3bd3b, from the front pages of its crates and from `examples/`.
 //!
 //! They are as they were, except below comments that begin with "Was:". There commit 3d8b71d2 has
-//! given a name another signature, or renamed a field or a method of a trait.
+//! given a name another signature, or renamed a field.
 //!
 //! covers: P-R-03
 

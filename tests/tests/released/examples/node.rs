@@ -15,8 +15,7 @@ impl StateMachine for Machine {
             .try_for_each(|entry| self.0.send(entry.payload.to_vec()))?;
         Ok(())
     }
-    // Was: judge_change
-    fn check_change(&mut self, _: &CommittedChange) -> bool {
+    fn judge_change(&mut self, _: &CommittedChange) -> bool {
         true
     }
     fn apply_change(&mut self, _: AppliedChange) -> Result<(), BoxError> {

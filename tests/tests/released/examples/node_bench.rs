@@ -43,8 +43,7 @@ impl StateMachine for Machine {
         Ok(())
     }
 
-    // Was: judge_change
-    fn check_change(&mut self, _change: &CommittedChange) -> bool {
+    fn judge_change(&mut self, _change: &CommittedChange) -> bool {
         true
     }
 
