@@ -40,6 +40,10 @@ pub struct Config {
     pub checks: CorruptionCheckConfig,
     /// Access to the HTTP pages.
     pub web: WebConfig,
+    /// Whether to serve values below `/kv`.
+    pub(crate) kv: bool,
+    /// Whether the operator has chosen the origins in `web`.
+    pub(crate) is_cors_given: bool,
     /// TLS.
     pub security: Security,
     /// Passwords and tokens.
@@ -299,6 +303,22 @@ pub(crate) struct ConfigWarnings {
 }
 
 impl Config {
+    /// Whether to serve values below `/kv`.
+    #[must_use]
+    pub fn serves_kv(&self) -> bool {
+        self.kv
+    }
+
+    /// The origins that the operator has allowed with `--cors`; `*` allows all. Empty with the
+    /// default of that flag.
+    #[must_use]
+    pub fn named_origins(&self) -> &[String] {
+        match self.is_cors_given || self.web.cors != ["*"] {
+            true => &self.web.cors,
+            false => &[],
+        }
+    }
+
     /// Time limit for a request inside the server: 5 seconds, and two election timeouts in case the
     /// leader fails meanwhile.
     #[must_use]

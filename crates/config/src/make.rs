@@ -61,6 +61,11 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
             .collect(),
         deprecated: deprecated.map(|&(_, sentence)| sentence).collect(),
     };
+    // Whoever has closed etcd's gateway expects no other way to the keys by HTTP.
+    let may_serve = |flag| settings.options.enable_grpc_gateway || settings.is_given(flag);
+    let v2 = settings.options.enable_v2 && may_serve("enable-v2");
+    let kv = settings.options.enable_kv && may_serve("enable-kv");
+    let is_cors_given = settings.is_given("cors");
     let options = settings.options;
     let raft = raft(&options, from_file);
     let limits = limits(&options);
@@ -125,8 +130,10 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
             host_whitelist: options.host_whitelist,
             gateway: options.enable_grpc_gateway,
             profiles: options.enable_pprof,
-            v2: options.enable_v2,
+            v2,
         },
+        kv,
+        is_cors_given,
         security,
         auth: AuthConfig {
             token: options.auth_token,

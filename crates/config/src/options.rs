@@ -110,6 +110,7 @@ pub(crate) struct Options {
     // Maintenance, tuning, unsafe.
     pub enable_grpc_gateway: bool,
     pub enable_v2: bool,
+    pub enable_kv: bool,
     pub corrupt_check_time: GoDuration,
     pub compact_hash_check_time: GoDuration,
     pub compaction_batch_limit: i64,
@@ -258,6 +259,7 @@ impl Default for Options {
             distributed_tracing_sampling_rate: 0,
             enable_grpc_gateway: true,
             enable_v2: true,
+            enable_kv: true,
             corrupt_check_time: GoDuration::ZERO,
             compact_hash_check_time: GoDuration::from_secs(60),
             compaction_batch_limit: 0,

@@ -8,9 +8,11 @@ mod basic_auth;
 mod body;
 mod gateway;
 mod keys;
+mod origins;
 pub(crate) mod web_socket;
 
-use ferrod_config::WebConfig;
+use ferrod_config::Config;
+use ferrod_metrics::Rpc;
 use http::{Request, Response};
 use hyper::body::Incoming;
 use tonic::Status;
@@ -19,6 +21,7 @@ use crate::dashboard;
 use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
 pub(crate) use basic_auth::BasicTokens;
+pub(crate) use origins::{ByDefault, Origins};
 
 /// More data are converted on another thread. This one takes a few milliseconds for as many bytes.
 const CONVERTED_BYTES_MAX: usize = 4 << 20;
@@ -48,12 +51,44 @@ impl Interface {
     }
 }
 
-/// Whether a path belongs to one of the interfaces, and the configuration enables it.
-pub(crate) fn serves(path: &str, web: &WebConfig) -> bool {
+/// The interfaces that the configuration enables.
+pub(crate) struct Interfaces {
+    gateway: bool,
+    v2: bool,
+    kv: bool,
+}
+
+impl Interfaces {
+    pub(crate) fn new(config: &Config) -> Interfaces {
+        Interfaces {
+            gateway: config.web.gateway,
+            v2: config.web.v2,
+            kv: config.serves_kv(),
+        }
+    }
+
+    /// Whether a path belongs to one of them.
+    pub(crate) fn serve(&self, path: &str) -> bool {
+        match Interface::from_path(path) {
+            Some(Interface::Gateway) => self.gateway,
+            Some(Interface::V2) => self.v2,
+            Some(Interface::Kv) => self.kv,
+            Some(Interface::Dashboard) => true,
+            None => false,
+        }
+    }
+}
+
+/// Which pages of other origins may send this request by default; `None` if it cannot lead to keys,
+/// so that all may send it.
+pub(crate) fn foreign_pages<B>(request: &Request<B>) -> Option<ByDefault> {
+    let path = request.uri().path();
     match Interface::from_path(path) {
-        Some(Interface::Gateway) => web.gateway,
-        Some(Interface::V2 | Interface::Kv | Interface::Dashboard) => true,
-        None => false,
+        Some(Interface::Gateway) if !web_socket::is_requested(request) => Some(ByDefault::All),
+        Some(Interface::Gateway | Interface::V2 | Interface::Kv) => Some(ByDefault::None),
+        Some(Interface::Dashboard) => None,
+        // A browser asks before it sends a gRPC call, which it can do over TLS.
+        None => Rpc::from_path(path).map(|_| ByDefault::None),
     }
 }
 

@@ -183,7 +183,7 @@ pub(crate) const FLAGS: &[Flag] = &[
     flag("tls-max-version", FlagGroup::Security, Field::Text(|o| &mut o.tls_max_version),
         "Highest version of TLS: TLS1.2 or TLS1.3; empty for no limit."),
     flag("cors", FlagGroup::Security, Field::Origins(|o| &mut o.cors),
-        "Origins whose pages may call this server; \"*\" for all."),
+        "Origins whose pages may call this server; \"*\" for all. The default admits none to /v2, /kv or a WebSocket."),
     flag("host-whitelist", FlagGroup::Security, Field::Words(|o| &mut o.host_whitelist),
         "Host names that plain HTTP requests may use for this server; \"*\" for all."),
     // Auth.
@@ -228,9 +228,11 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Requests traced of each million."),
     // Tuning.
     flag("enable-grpc-gateway", FlagGroup::Tuning, Field::Bool(|o| &mut o.enable_grpc_gateway),
-        "Serve the calls as JSON over HTTP too."),
+        "Serve the calls as JSON over HTTP too; false also closes /v2 and /kv, unless their flags are given."),
     flag("enable-v2", FlagGroup::Tuning, Field::Bool(|o| &mut o.enable_v2),
         "Serve the keys as directories below /v2 too, as etcd did until 3.5."),
+    flag("enable-kv", FlagGroup::Tuning, Field::Bool(|o| &mut o.enable_kv),
+        "Serve the values as they are below /kv too."),
     flag("corrupt-check-time", FlagGroup::Tuning, Field::Duration(|o| &mut o.corrupt_check_time),
         "Time between two comparisons of all members' data (0: never)."),
     flag("compact-hash-check-time", FlagGroup::Tuning, Field::Duration(|o| &mut o.compact_hash_check_time),

@@ -56,7 +56,7 @@ host-whitelist=* auth-token=simple bcrypt-cost=10 auth-token-ttl=300 logger=zap 
 log-level=info log-format=json enable-log-rotation=false audit-log= audit-log-reads=false enable-pprof=false metrics=basic
 enable-distributed-tracing=false distributed-tracing-address=localhost:4317
 distributed-tracing-service-name=etcd distributed-tracing-instance-id=
-distributed-tracing-sampling-rate=0 enable-grpc-gateway=true enable-v2=true corrupt-check-time=0s
+distributed-tracing-sampling-rate=0 enable-grpc-gateway=true enable-v2=true enable-kv=true corrupt-check-time=0s
 compact-hash-check-time=1m0s compaction-batch-limit=0 compaction-sleep-interval=0s
 watch-progress-notify-interval=0s downgrade-check-time=5s warning-apply-duration=100ms
 warning-unary-request-duration=300ms bootstrap-defrag-threshold-megabytes=0 max-learners=1

@@ -99,6 +99,7 @@ const LINES: &str = r#"
 --distributed-tracing-sampling-rate=7 --enable-distributed-tracing
 --enable-grpc-gateway=false
 --enable-v2=false
+--enable-kv=false
 --corrupt-check-time=7s
 --compact-hash-check-time=7s
 --compaction-batch-limit=7

@@ -55,7 +55,7 @@ impl SessionSlot {
 }
 
 /// Whether the client wants to use the connection as a WebSocket for a method of the gateway.
-pub(crate) fn is_requested(request: &Request<Incoming>) -> bool {
+pub(crate) fn is_requested<B>(request: &Request<B>) -> bool {
     has_word(request.headers(), CONNECTION, "upgrade")
         && has_word(request.headers(), UPGRADE, "websocket")
         && ferrod_gateway::method(request.uri().path()).is_some()

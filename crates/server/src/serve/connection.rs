@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrod_config::{Config, WebConfig};
+use ferrod_config::Config;
 use ferrod_http::reply::{not_found, text};
 use ferrod_http::{
     Activity, ClientConnections, ConnectionEnd, EvictingLimit, FlushingConnection, Handshakes,
@@ -24,8 +24,8 @@ use tokio::sync::watch;
 use crate::grpc::dispatch;
 use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
-use crate::http_api;
 use crate::http_api::web_socket::{self, SessionSlot};
+use crate::http_api::{self, ByDefault, Interfaces, Origins};
 use crate::long_reads::ConnectionLimits;
 use crate::probe::MemberProbe;
 use crate::worker::Worker;
@@ -81,7 +81,8 @@ pub(crate) struct ConnectionServer {
     http: auto::Builder<InlineExecutor>,
     pages: Arc<Pages<MemberProbe>>,
     kind: ListenerKind,
-    web: WebConfig,
+    interfaces: Interfaces,
+    origins: Origins,
     /// With TLS.
     handshakes: Option<Handshakes>,
     /// Whether clients may also connect without TLS.
@@ -117,7 +118,8 @@ impl ConnectionServer {
             http: connections.http(),
             pages,
             kind,
-            web: config.web.clone(),
+            interfaces: Interfaces::new(config),
+            origins: Origins::new(config.named_origins()),
             handshakes,
             is_mixed: false,
             evicting_limit: None,
@@ -312,9 +314,14 @@ impl ConnectionServer {
         };
         let path = request.uri().path();
         let is_for_api = match place {
-            PageSet::Clients | PageSet::ClientsWithTls => http_api::serves(path, &self.web),
+            PageSet::Clients | PageSet::ClientsWithTls => self.interfaces.serve(path),
             PageSet::Metrics => http_api::serves_monitoring(path),
         };
+        let foreign_pages = http_api::foreign_pages(&request);
+        if let Some(refusal) = foreign_pages.and_then(|pages| self.origins.refuse(pages, &request))
+        {
+            return reply::page(refusal);
+        }
         if !is_for_api {
             return reply::page(self.pages.answer(place, &request).await);
         }
@@ -332,7 +339,16 @@ impl ConnectionServer {
         }
         let version = request.version();
         let mut response = http_api::answer(calls, request).await;
-        cors.add_to(&mut response);
+        if foreign_pages.is_none_or(|pages| self.origins.admits_any(pages)) {
+            cors.add_to(&mut response);
+        }
+        if foreign_pages == Some(ByDefault::None) {
+            // Without TLS, browsers do not say which page loads a value as a script or an image.
+            let own = HeaderValue::from_static("same-origin");
+            response
+                .headers_mut()
+                .insert("cross-origin-resource-policy", own);
+        }
         if place == PageSet::Metrics && version != http::Version::HTTP_2 {
             // Browsers keep several connections open, and few are allowed here.
             let close = HeaderValue::from_static("close");
