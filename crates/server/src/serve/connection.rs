@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_config::Config;
-use ferrod_http::reply::{not_found, text};
+use ferrod_http::reply::not_found;
 use ferrod_http::{
     Activity, ClientConnections, ConnectionEnd, EvictingLimit, FlushingConnection, Handshakes,
     InlineExecutor, OpenCall, PageSet, Pages, PingLimit, Socket, WriteBuffer, is_grpc,
@@ -252,12 +252,6 @@ impl ConnectionServer {
         }
     }
 
-    /// Whether this request must be refused if the client's certificate names a user: over HTTP,
-    /// the name does not count.
-    fn would_ignore_name(&self, path: &str, worker: &Worker) -> bool {
-        path.starts_with("/v3") && worker.engine.cluster.load().auth.is_enabled()
-    }
-
     /// etcd uses Go's HTTP server where pages and calls share a port with TLS, and that accepts all
     /// pings.
     fn limits_pings(&self, is_secure: bool) -> bool {
@@ -329,10 +323,6 @@ impl ConnectionServer {
             Ok(cors) => cors,
             Err(answered) => return reply::page(*answered),
         };
-        let is_named = client.common_name.is_some_and(|name| !name.is_empty());
-        if is_named && self.would_ignore_name(path, &worker) {
-            return reply::page(text(StatusCode::BAD_REQUEST, NAME_IGNORED));
-        }
         let calls = InProcessClient::new(worker, client.limits);
         if web_socket::is_requested(&request) {
             return web_socket::accept(calls, request, &client.session);
@@ -357,9 +347,6 @@ impl ConnectionServer {
         response
     }
 }
-
-/// etcd's text for a client whose certificate names a user, while requests over HTTP need a token.
-const NAME_IGNORED: &str = "CommonName of client sending a request against gateway will be ignored and not used as expected\n";
 
 /// Waits for the end of a connection. Returns true if the member stops first.
 async fn runs_until(
