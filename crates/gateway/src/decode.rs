@@ -15,6 +15,8 @@ use serde::de::{
     DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Unexpected, Visitor,
 };
 
+use crate::excerpt::excerpt;
+
 /// Room for the length of a message within another one, which is only known at its end. The unused
 /// bytes are zeros that continue the number.
 const LENGTH_BYTES: usize = 5;
@@ -59,7 +61,8 @@ impl<'de> DeserializeSeed<'de> for MessageSeed<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
-        json.deserialize_map(self)
+        // If it is asked for a certain type, `serde_json` quotes all of a string in its error.
+        json.deserialize_any(self)
     }
 }
 
@@ -68,6 +71,10 @@ impl<'de> Visitor<'de> for MessageSeed<'_> {
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an object")
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<(), E> {
+        Err(E::invalid_type(Unexpected::Str(&excerpt(text)), &self))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
@@ -156,9 +163,13 @@ impl<'de> Visitor<'de> for FieldSeed<'_> {
         Ok(false)
     }
 
+    fn visit_str<E: Error>(self, text: &str) -> Result<bool, E> {
+        Err(E::invalid_type(Unexpected::Str(&excerpt(text)), &self))
+    }
+
     fn visit_some<D: Deserializer<'de>>(self, json: D) -> Result<bool, D::Error> {
         if self.field.is_repeated {
-            return json.deserialize_seq(self);
+            return json.deserialize_any(self);
         }
         let FieldSeed { field, out } = self;
         ValueSeed { field, out }.deserialize(json)?;
@@ -263,7 +274,7 @@ impl<'de> Visitor<'de> for ValueSeed<'_> {
     }
 
     fn visit_str<E: Error>(mut self, text: &str) -> Result<(), E> {
-        let found = Unexpected::Str(text);
+        let invalid = |seed: &Self| E::invalid_value(Unexpected::Str(&excerpt(text)), seed);
         match self.field.kind {
             FieldKind::String => self.put_bytes(text.as_bytes()),
             FieldKind::Bytes => {
@@ -273,23 +284,25 @@ impl<'de> Visitor<'de> for ValueSeed<'_> {
                     let joined = text.replace(['\r', '\n'], "");
                     self.out.truncate(begin);
                     if joined == text || !self.put_base64(&joined) {
-                        return Err(E::invalid_value(found, &self));
+                        return Err(invalid(&self));
                     }
                 }
             }
             FieldKind::Enum(values) => {
                 if let Some(number) = values.number(text) {
-                    return self.put_integer(number.into(), found);
+                    return self.put_integer(number.into(), Unexpected::Str(text));
                 }
             }
             FieldKind::Int64 | FieldKind::Uint32 | FieldKind::Uint64 => match text.parse() {
-                Ok(number) => return self.put_integer(number, found),
+                Ok(number) => return self.put_integer(number, Unexpected::Str(&excerpt(text))),
                 Err(_) => match text.parse() {
                     Ok(number) => return self.visit_f64(number),
-                    Err(_) => return Err(E::invalid_value(found, &self)),
+                    Err(_) => return Err(invalid(&self)),
                 },
             },
-            FieldKind::Bool | FieldKind::Message(_) => return Err(E::invalid_type(found, &self)),
+            FieldKind::Bool | FieldKind::Message(_) => {
+                return Err(E::invalid_type(Unexpected::Str(&excerpt(text)), &self));
+            }
         }
         Ok(())
     }

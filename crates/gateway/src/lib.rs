@@ -24,6 +24,7 @@
 
 mod decode;
 mod encode;
+mod excerpt;
 mod metadata;
 mod object_scanner;
 mod paths;

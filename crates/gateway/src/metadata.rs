@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 
+use crate::excerpt::excerpt;
+
 const PREFIX: &str = "grpc-metadata-";
 const TIMEOUT: &str = "grpc-timeout";
 
@@ -64,7 +66,7 @@ fn timeout(value: &HeaderValue) -> Result<Duration, InvalidTimeout> {
         };
         Some(unit * number)
     };
-    let invalid = || InvalidTimeout(String::from_utf8_lossy(value.as_bytes()).into_owned());
+    let invalid = || InvalidTimeout(excerpt(&String::from_utf8_lossy(value.as_bytes())));
     parse().ok_or_else(invalid)
 }
 

@@ -40,6 +40,7 @@ impl Access {
         if hosts.contains(&host) {
             return None;
         }
+        let host = ferrod_logging::excerpt(host);
         let text = format!(
             "The Host header {host:?} of this request is not one that this server answers to \
              (CVE-2018-5702). Use TLS, or start the server with: etcd --host-whitelist {host:?}\n"

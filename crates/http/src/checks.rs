@@ -7,6 +7,9 @@ use crate::query::Query;
 use crate::reply::{self, Reply};
 use crate::{AlarmKind, Consistency, Probe};
 
+/// Limit of the unknown names of one request in the log.
+const LOGGED_NAMES_MAX: usize = 4;
+
 /// A check of the member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Check {
@@ -128,7 +131,11 @@ impl RequestedChecks {
         }
         let excluded = query.all("exclude");
         let is_check = |name: &&String| self.page.checks.iter().any(|check| check.name() == **name);
-        let unknown: Vec<&String> = excluded.iter().filter(|name| !is_check(name)).collect();
+        let unknown = excluded.iter().filter(|name| !is_check(name));
+        let unknown: Vec<String> = unknown
+            .take(LOGGED_NAMES_MAX)
+            .map(ferrod_logging::excerpt)
+            .collect();
         if !unknown.is_empty() {
             tracing::warn!(
                 names = ferrod_logging::json(&unknown).as_field(),

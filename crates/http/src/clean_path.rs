@@ -6,6 +6,8 @@ use http::{HeaderValue, Method, Request, StatusCode};
 use crate::reply::{self, Reply};
 
 const HTML: HeaderValue = HeaderValue::from_static("text/html; charset=utf-8");
+/// A longer target is only in the header, because escaping can make it five times as long.
+const LINK_BYTES_MAX: usize = 1 << 10;
 
 /// Redirects a request whose path has empty segments, `.` or `..` to the path without them, as Go's
 /// HTTP library does. Returns `None` if the path has none.
@@ -20,7 +22,7 @@ pub fn redirect<B>(request: &Request<B>) -> Option<Reply> {
     let location = HeaderValue::from_bytes(target.as_bytes()).ok()?;
     let status = StatusCode::TEMPORARY_REDIRECT;
     let mut reply = match *request.method() {
-        Method::GET => {
+        Method::GET if target.len() <= LINK_BYTES_MAX => {
             let link = escape(&target);
             let body = format!("<a href=\"{link}\">Temporary Redirect</a>.\n\n");
             reply::reply(status, HTML, body)

@@ -15,7 +15,10 @@ use crate::sampler::Sampler;
 use crate::sink::{Queue, QueuedLine};
 use crate::timestamp::timestamp;
 use crate::value::{EventFields, Json, quoted};
-use crate::{Level, LogFormat, error_chain};
+use crate::{Level, LogFormat, error_chain, shortened};
+
+/// Limit of the length of a field, in case it contains input that nobody has shortened.
+const FIELD_BYTES_MAX: usize = 16 << 10;
 
 /// Formats events as lines and queues them for the outputs.
 #[derive(Debug)]
@@ -113,6 +116,9 @@ impl<S: Subscriber> Layer<S> for LogLayer {
         if collected.level < self.level {
             return;
         }
+        if collected.message.len() > FIELD_BYTES_MAX {
+            collected.message = shortened(&collected.message, FIELD_BYTES_MAX).into_owned();
+        }
         let now = Zoned::now();
         if !self.to_journal {
             let mut sampler = self.sampler.lock().unwrap_or_else(PoisonError::into_inner);
@@ -170,6 +176,11 @@ impl Collected {
     }
 
     fn put(&mut self, name: &str, json: String) {
+        let json = match json.len() > FIELD_BYTES_MAX {
+            // A part of a JSON text is only valid as a string.
+            true => quoted(&shortened(json.trim_start_matches('"'), FIELD_BYTES_MAX)),
+            false => json,
+        };
         self.fields.push((name.to_owned(), json));
     }
 }

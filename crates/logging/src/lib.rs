@@ -30,10 +30,12 @@
 //!   `ferrod-gotext`.
 //! - An event with a `target` of one word has this word as its `logger`:
 //!   `info!(target: "raft", ..)`.
+//! - Input from outside goes through [`excerpt`]. Any field is cut off after 16 KiB.
 //! - [`fatal!`] logs at level `fatal`; the caller then ends the process.
 //! - A [`DeferredEvent`] stores an event until the log has started.
 
 mod deferred_event;
+mod excerpt;
 mod journal;
 mod layer;
 mod level;
@@ -47,6 +49,7 @@ mod timestamp;
 mod value;
 
 pub use deferred_event::DeferredEvent;
+pub use excerpt::{excerpt, shortened};
 pub use layer::LogLayer;
 pub use level::Level;
 pub use output::{LineWriter, time_text};

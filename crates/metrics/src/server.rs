@@ -325,6 +325,8 @@ pub struct ClientRequests {
 }
 
 const VERSIONS_MAX: usize = 64;
+/// A longer version counts as unknown.
+const VERSION_BYTES_MAX: usize = 64;
 const UNKNOWN: &str = "unknown";
 
 impl ClientRequests {
@@ -340,7 +342,9 @@ impl ClientRequests {
     #[must_use]
     pub fn counter(&self, stream: bool, version: Option<&str>) -> IntCounter {
         let kind = if stream { "stream" } else { "unary" };
-        match version.filter(|version| self.has_room_for(version)) {
+        match version
+            .filter(|version| version.len() <= VERSION_BYTES_MAX && self.has_room_for(version))
+        {
             Some(version) => self.family.with_label_values(&[kind, version]),
             None => self.unknown[usize::from(stream)]
                 .get_or_init(|| self.family.with_label_values(&[kind, UNKNOWN]))

@@ -6,6 +6,8 @@ use parking_lot::Mutex;
 
 /// Limit of versions whose counters are kept. Clients may send any text.
 const KEPT_MAX: usize = 16;
+/// Longer versions are not kept.
+const KEPT_BYTES_MAX: usize = 64;
 
 /// Counts calls by the version of the client. Keeps the counters of known versions, because finding
 /// them by their labels is slow.
@@ -43,7 +45,7 @@ impl ClientVersions {
         let requests = &metrics.server.client_requests;
         let calls = requests.counter(kind == CallKind::Stream, text);
         calls.inc();
-        if seen.len() < KEPT_MAX {
+        if seen.len() < KEPT_MAX && version.is_none_or(|version| version.len() <= KEPT_BYTES_MAX) {
             seen.push(KnownVersion {
                 version: version.map(Box::from),
                 kind,

@@ -56,6 +56,16 @@ fn fields_keep_their_types_and_names() {
 }
 
 #[test]
+fn long_fields_are_cut_off_and_stay_json() {
+    let long = "é\"".repeat(100_000);
+    let lines = lines_of(&LogSettings::default(), || {
+        tracing::info!(text = long, list = json(&[&long]).as_field(), "{long}");
+    });
+    assert!(lines[0].len() < 6 * FIELD_BYTES_MAX, "{}", lines[0].len());
+    assert_eq!(lines[0].matches('…').count(), 3);
+}
+
+#[test]
 fn errors_show_their_causes() {
     #[derive(Debug, thiserror::Error)]
     #[error("opening the log")]

@@ -14,6 +14,7 @@ use prost::encoding::{WireType, decode_key, decode_varint};
 use tonic::{Code, Status};
 
 use super::reply::PREFIX_BYTES;
+use super::status;
 use crate::audit::{AuditLog, AuditedCall, CallResult};
 use crate::engine::Engine;
 use crate::long_reads::ConnectionLimits;
@@ -76,7 +77,7 @@ impl CallRecord {
     pub(super) fn end(mut self, result: Result<(), &Status>, took: Duration) {
         match result {
             Ok(()) => self.note(Code::Ok, None, None, took),
-            Err(status) => self.note(status.code(), Some(status.message()), None, took),
+            Err(error) => self.note(error.code(), Some(&status::message(error)), None, took),
         }
     }
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ferrod_auth::AuthInfo;
 use ferrod_gotext::GoDuration;
+use ferrod_logging::excerpt;
 use ferrod_metrics::Rpc;
 use ferrod_mvcc::{Reader, WorkLimit};
 use ferrod_proto::ApiError;
@@ -421,7 +422,9 @@ fn unknown(path: &str) -> Status {
         .trim_start_matches('/')
         .split_once('/')
         .unwrap_or((path, ""));
-    Status::unimplemented(if SERVICES.contains(&service) {
+    let is_known = SERVICES.contains(&service);
+    let (service, method) = (excerpt(service), excerpt(method));
+    Status::unimplemented(if is_known {
         format!("unknown method {method} for service {service}")
     } else {
         format!("unknown service {service}")

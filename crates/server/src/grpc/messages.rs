@@ -48,7 +48,7 @@ impl Encoding {
             b"" | b"identity" => Ok(Encoding::Identity),
             b"gzip" => Ok(Encoding::Gzip),
             other => {
-                let name = String::from_utf8_lossy(other);
+                let name = ferrod_logging::excerpt(other);
                 let text =
                     format!("grpc: Decompressor is not installed for grpc-encoding {name:?}");
                 let mut refused = Status::unimplemented(text);

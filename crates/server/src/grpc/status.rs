@@ -1,5 +1,7 @@
 //! Converts errors to a gRPC status, and a status to headers.
 
+use std::borrow::Cow;
+
 use ferrod_mvcc::backend::Lmdb;
 use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
@@ -113,12 +115,19 @@ pub(crate) fn recovering(reason: &str) -> Status {
     ))
 }
 
+/// The message of a status, as clients, traces and the audit log get it. It may quote a request, so
+/// it is cut off.
+pub(crate) fn message(status: &Status) -> Cow<'_, str> {
+    const BYTES_MAX: usize = 1 << 10;
+    ferrod_logging::shortened(status.message(), BYTES_MAX)
+}
+
 /// The trailers for a status.
 pub(crate) fn to_headers(status: &Status) -> HeaderMap {
     let mut headers = HeaderMap::with_capacity(2);
     headers.insert("grpc-status", HeaderValue::from(status.code() as i32));
     if !status.message().is_empty() {
-        let text = utf8_percent_encode(status.message(), UNPRINTABLE).to_string();
+        let text = utf8_percent_encode(&message(status), UNPRINTABLE).to_string();
         let value = HeaderValue::from_str(&text).expect("percent encoding leaves visible ASCII");
         headers.insert("grpc-message", value);
     }
