@@ -22,6 +22,7 @@
 mod client_connections;
 #[cfg_attr(not(unix), path = "descriptors/plain.rs")]
 pub mod descriptors;
+mod drained_body;
 mod eager;
 mod evicting_limit;
 mod frames;
@@ -51,6 +52,7 @@ mod vars;
 
 pub use access::{Access, CorsHeaders};
 pub use client_connections::{ClientConnections, is_grpc};
+pub use drained_body::DrainedBody;
 pub use eager::Eager;
 pub use evicting_limit::{Evictable, EvictingLimit};
 pub use handshakes::Handshakes;

@@ -12,9 +12,9 @@ mod origins;
 pub(crate) mod web_socket;
 
 use ferrod_config::Config;
+use ferrod_http::DrainedBody;
 use ferrod_metrics::Rpc;
 use http::{Request, Response};
-use hyper::body::Incoming;
 use tonic::Status;
 
 use crate::dashboard;
@@ -101,7 +101,7 @@ pub(crate) fn serves_monitoring(path: &str) -> bool {
 /// Answers a request whose path belongs to an interface.
 pub(crate) async fn answer(
     client: InProcessClient,
-    request: Request<Incoming>,
+    request: Request<DrainedBody>,
 ) -> Response<ReplyBody> {
     // Boxed, because otherwise each gRPC call would need as much memory.
     match Interface::from_path(request.uri().path()) {

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use ferrod_http::DrainedBody;
 use http::{Request, Response, StatusCode};
 use http_body::Body;
 use http_body_util::{BodyExt, Limited};
-use hyper::body::Incoming;
 
 use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
@@ -21,7 +21,7 @@ const PATIENCE: Duration = Duration::from_secs(5 * 60);
 /// The response, if the body has more than `bytes_max` bytes, or does not end.
 pub(super) async fn read(
     client: &InProcessClient,
-    request: Request<Incoming>,
+    request: Request<DrainedBody>,
     bytes_max: usize,
 ) -> Result<Request<Bytes>, Box<Response<ReplyBody>>> {
     let (parts, body) = request.into_parts();

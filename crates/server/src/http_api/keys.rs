@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ferrod_http::DrainedBody;
 use ferrod_keys::{CallError, HttpBody, MemberState, V3Calls, WatchResponseStream};
 use ferrod_metrics::Rpc;
 use ferrod_proto::Code;
@@ -17,7 +18,6 @@ use ferrod_proto::etcdserverpb::{
 use futures_util::{StreamExt, stream};
 use http::{HeaderMap, Request, Response};
 use http_body_util::Full;
-use hyper::body::Incoming;
 use prost::Message;
 use tonic::Status;
 
@@ -26,7 +26,10 @@ use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
 
 /// Answers a request to etcd's v2 API.
-pub(super) async fn v2(client: InProcessClient, request: Request<Incoming>) -> Response<ReplyBody> {
+pub(super) async fn v2(
+    client: InProcessClient,
+    request: Request<DrainedBody>,
+) -> Response<ReplyBody> {
     let engine = client.engine().clone();
     let Some(statistics) = &engine.v2 else {
         return reply::page(ferrod_http::reply::not_found());
@@ -44,7 +47,10 @@ pub(super) async fn v2(client: InProcessClient, request: Request<Incoming>) -> R
 }
 
 /// Answers a request for a value as it is.
-pub(super) async fn kv(client: InProcessClient, request: Request<Incoming>) -> Response<ReplyBody> {
+pub(super) async fn kv(
+    client: InProcessClient,
+    request: Request<DrainedBody>,
+) -> Response<ReplyBody> {
     let bytes_max = client.engine().limits.message_bytes_max();
     match body::read(&client, request, bytes_max).await {
         Ok(request) => {

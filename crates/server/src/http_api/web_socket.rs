@@ -11,7 +11,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use ferrod_http::reply as page;
+use ferrod_http::{DrainedBody, reply as page};
 use futures_util::stream::{SplitSink, SplitStream, poll_fn};
 use futures_util::{SinkExt, StreamExt};
 use http::header::{
@@ -21,7 +21,6 @@ use http::header::{
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode, Uri};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
-use hyper::body::Incoming;
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
@@ -74,7 +73,7 @@ fn has_word(headers: &HeaderMap, name: HeaderName, wanted: &str) -> bool {
 /// Answers the request for a WebSocket. The session begins after this response.
 pub(crate) fn accept(
     client: InProcessClient,
-    mut request: Request<Incoming>,
+    mut request: Request<DrainedBody>,
     slot: &SessionSlot,
 ) -> Response<ReplyBody> {
     let key = request.headers().get(SEC_WEBSOCKET_KEY);

@@ -9,8 +9,8 @@ use std::time::Duration;
 use ferrod_config::Config;
 use ferrod_http::reply::not_found;
 use ferrod_http::{
-    Activity, ClientConnections, ConnectionEnd, EvictingLimit, FlushingConnection, Handshakes,
-    InlineExecutor, OpenCall, PageSet, Pages, PingLimit, Socket, WriteBuffer, is_grpc,
+    Activity, ClientConnections, ConnectionEnd, DrainedBody, EvictingLimit, FlushingConnection,
+    Handshakes, InlineExecutor, OpenCall, PageSet, Pages, PingLimit, Socket, WriteBuffer, is_grpc,
 };
 use ferrod_tls::client_common_name;
 use futures_util::FutureExt;
@@ -269,6 +269,7 @@ impl ConnectionServer {
         request: Request<Incoming>,
     ) -> impl Future<Output = Response<ReplyBody>> + Send + use<> {
         if !is_grpc(&request) {
+            let request = request.map(DrainedBody::from);
             return Either::Right(self.answer_page(worker, client, request).boxed());
         }
         match self.kind {
@@ -296,7 +297,7 @@ impl ConnectionServer {
         self: Arc<ConnectionServer>,
         worker: Arc<Worker>,
         client: ClientConnection,
-        request: Request<Incoming>,
+        request: Request<DrainedBody>,
     ) -> Response<ReplyBody> {
         let place = match self.kind {
             ListenerKind::Clients | ListenerKind::ClientPages if client.is_secure => {
