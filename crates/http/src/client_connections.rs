@@ -10,6 +10,8 @@ use crate::{InlineExecutor, tolerate_resets};
 
 /// Limit of the size of headers. Go's clients send up to this much, and hyper's default is lower.
 const HEADER_BYTES_MAX: u32 = 256 << 10;
+/// Limit of the number of headers with HTTP/1. Go has none, and hyper's default is 100.
+pub(crate) const HTTP1_HEADERS_MAX: usize = 1024;
 /// HTTP/2 flow-control window of a stream. Uploads and large values need a large one.
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 /// Limit of data that wait in one stream for a slow client.
@@ -41,6 +43,7 @@ impl ClientConnections {
         let mut http = auto::Builder::new(InlineExecutor);
         http.http1()
             .timer(TokioTimer::new())
+            .max_headers(HTTP1_HEADERS_MAX)
             .header_read_timeout(self.http1_idle_timeout);
         tolerate_resets(&mut http.http2());
         http.http2()

@@ -8,17 +8,24 @@
 //! - joins small DATA frames of one stream that arrive together, and drops empty ones. hyper limits
 //!   how many may wait, and a client that renews thousands of leases at once sends thousands.
 //!
+//! Of HTTP/1, it corrects only the targets of requests: see [`http1`].
+//!
 //! Everything else is passed on unchanged, and pings are counted. After a frame that this module
 //! cannot parse, it passes on all further bytes unchanged, and hyper reports the error. Only an
 //! incomplete header block is held back.
 
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) mod check;
 mod headers;
+mod http1;
 mod huffman;
+mod target;
 
 use std::borrow::Cow;
 
 use bytes::{Buf, BufMut, BytesMut};
 use headers::{Correction, Headers};
+use http1::{Requests, Step};
 use hyper::rt::ReadBufCursor;
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -52,12 +59,21 @@ pub(super) struct Frames {
     corrected: BytesMut,
     /// Number of bytes of `received` that are passed on unchanged.
     passing: usize,
-    is_http2: bool,
+    protocol: Protocol,
     headers: Headers,
     /// Pings since the last call of [`Frames::take_pings`].
     pings: u32,
     /// The highest number of a stream so far.
     last_stream: u32,
+}
+
+/// What the first bytes of a connection have shown.
+#[derive(Debug, Default)]
+enum Protocol {
+    #[default]
+    Unknown,
+    Http1(Requests),
+    Http2,
 }
 
 /// The header of a frame.
@@ -163,8 +179,13 @@ impl Frames {
     }
 
     fn look(&mut self) -> Scan {
-        if !self.is_http2 {
-            return self.look_for_preface();
+        match &mut self.protocol {
+            Protocol::Unknown => return self.look_for_preface(),
+            Protocol::Http1(requests) => {
+                let step = requests.step(&self.received);
+                return self.follow(&step);
+            }
+            Protocol::Http2 => {}
         }
         let Some(header) = FrameHeader::read(&self.received) else {
             return Scan::Part;
@@ -182,6 +203,16 @@ impl Frames {
         }
     }
 
+    fn follow(&mut self, step: &Step) -> Scan {
+        match step {
+            Step::Pass(count) => self.passing = *count,
+            Step::Escape => self
+                .corrected
+                .put_slice(&target::escaped(self.received.get_u8())),
+        }
+        Scan::Some
+    }
+
     fn pass(&mut self, count: usize) -> Scan {
         self.passing = count;
         Scan::Some
@@ -195,12 +226,13 @@ impl Frames {
     fn look_for_preface(&mut self) -> Scan {
         let len = PREFACE.len().min(self.received.len());
         if self.received[..len] != PREFACE[..len] {
-            return self.give_up();
+            self.protocol = Protocol::Http1(Requests::default());
+            return Scan::Some;
         }
         if len < PREFACE.len() {
             return Scan::Part;
         }
-        self.is_http2 = true;
+        self.protocol = Protocol::Http2;
         self.pass(len)
     }
 

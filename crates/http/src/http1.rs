@@ -12,6 +12,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use crate::client_connections::HTTP1_HEADERS_MAX;
 use crate::reply::Reply;
 
 /// Time for the headers of a request.
@@ -42,6 +43,7 @@ pub fn serve_http1(
         let mut http = http1::Builder::new();
         http.timer(TokioTimer::new())
             .header_read_timeout(HEADER_TIMEOUT)
+            .max_headers(HTTP1_HEADERS_MAX)
             .keep_alive(false);
         // An error concerns only this connection.
         let _ended = http.serve_connection(TokioIo::new(stream), service).await;

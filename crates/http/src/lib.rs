@@ -55,6 +55,8 @@ pub use client_connections::{ClientConnections, is_grpc};
 pub use drained_body::DrainedBody;
 pub use eager::Eager;
 pub use evicting_limit::{Evictable, EvictingLimit};
+#[cfg(feature = "fuzzing")]
+pub use frames::check::check_corrections;
 pub use handshakes::Handshakes;
 pub use http1::{ByteStream, PageHandler, PendingReply, serve_http1};
 pub use inline_executor::InlineExecutor;

@@ -1,12 +1,14 @@
 //! Corrects header blocks (HPACK, RFC 7541) without decoding them.
 //!
 //! It replaces an `:authority` or `:scheme` that hyper would refuse, adds a missing `:scheme`, and
-//! renames headers that gRPC ignores but for which hyper would reset the call.
+//! renames headers that gRPC ignores but for which hyper would reset the call. It also
+//! percent-encodes a `:path` that hyper would refuse, unless the client adds it to the table. curl
+//! does not.
 //!
 //! Both ends of a connection keep a table of recent headers, and later blocks refer to them by
 //! their position, counted from the newest. So a header that the client adds to the table must
 //! still be added at the same position after a correction. The table drops its oldest entries when
-//! their total size exceeds a limit. Corrected headers are never longer than the original ones, so
+//! their total size exceeds a limit. Corrected entries are never longer than the original ones, so
 //! hyper's table contains at least the entries of the client's table, and possibly older ones, to
 //! which the client never refers. (The exception is an empty `:authority`, which becomes one byte
 //! longer. But clients send it as a reference to the static table, and such a reference is
@@ -19,7 +21,7 @@ use std::collections::VecDeque;
 
 use http::uri::{Authority, Scheme};
 
-use super::huffman;
+use super::{huffman, target};
 
 /// A table has 4,096 bytes and an entry at least 32, so the client cannot refer to older entries.
 const ENTRIES_MAX: usize = 4096 / 32;
@@ -27,6 +29,7 @@ const ENTRIES_MAX: usize = 4096 / 32;
 const FIRST_PLACE: usize = 62;
 
 const AUTHORITY_PLACE: u8 = 1;
+const PATH_PLACE: u8 = 4;
 const SCHEME_PLACE: u8 = 6;
 /// The name that replaces others. It is the shortest one in the static table, and has no meaning in
 /// a request.
@@ -132,7 +135,12 @@ impl Headers {
         };
         let value_at = rest.at;
         let value = rest.string()?;
+        let path;
         let new = match name {
+            Name::Path if !is_remembered => {
+                path = value.corrected_target();
+                path.as_deref().map(|path| (PATH_PLACE, path))
+            }
             Name::Authority if !value.is(|text| Authority::try_from(text).is_ok()) => {
                 Some((AUTHORITY_PLACE, HARMLESS))
             }
@@ -218,6 +226,20 @@ impl Text<'_> {
         } else {
             Some(read(self.bytes))
         }
+    }
+
+    /// The corrected form of a path with its length; `None` if it needs none.
+    fn corrected_target(self) -> Option<Vec<u8>> {
+        let target = match self.is_coded {
+            true => target::corrected(&huffman::decode_unusual(self.bytes)?)?,
+            false => target::corrected(self.bytes)?,
+        };
+        let mut string = vec![target.len().min(0x7f) as u8];
+        if let Some(rest) = target.len().checked_sub(0x7f) {
+            prost::encoding::encode_varint(rest as u64, &mut string);
+        }
+        string.extend(target);
+        Some(string)
     }
 
     fn is(self, judge: impl FnOnce(&[u8]) -> bool) -> bool {

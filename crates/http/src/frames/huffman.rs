@@ -1,4 +1,5 @@
-//! Decodes Huffman-coded strings of HPACK that contain only characters of names and addresses.
+//! Decodes Huffman-coded strings of HPACK. Those with only characters of names and addresses, which
+//! each call has, take a short way.
 
 /// Characters by the length of their codes. The codes of one length are consecutive, and the first
 /// code of a length follows the last one of the length before.
@@ -30,6 +31,23 @@ pub(super) fn decode(coded: &[u8]) -> Option<Vec<u8>> {
     }
     // The padding is less than a byte of ones.
     (bits == (1 << count) - 1).then_some(text)
+}
+
+/// Decodes a string that may contain other characters; `None` if it has none, or is invalid.
+pub(super) fn decode_unusual(coded: &[u8]) -> Option<Vec<u8>> {
+    // Each code of more than 8 bits begins with seven ones.
+    let has_seven_ones = |pair: &[u8]| {
+        let bits = u16::from_be_bytes([pair[0], pair[1]]);
+        let two = bits & bits >> 1;
+        let four = two & two >> 2;
+        four & four >> 3 != 0
+    };
+    if !coded.windows(2).any(has_seven_ones) || decode(coded).is_some() {
+        return None;
+    }
+    let mut text = Vec::new();
+    httlib_huffman::decode(coded, &mut text, httlib_huffman::DecoderSpeed::OneBit).ok()?;
+    Some(text)
 }
 
 /// Returns the character whose code begins with `count` bits in `bits`, and the length of its code.

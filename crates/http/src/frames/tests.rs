@@ -1,29 +1,7 @@
 use hyper::rt::ReadBuf;
 
+use super::check::corrected as pass;
 use super::*;
-
-/// Returns the bytes that the HTTP/2 library reads, if `bytes` arrive in parts of `step` bytes and
-/// are read into a buffer of `room` bytes.
-fn pass(bytes: &[u8], step: usize, room: usize) -> Vec<u8> {
-    let (mut frames, mut got, mut place) = (Frames::default(), Vec::new(), vec![0; room]);
-    let mut take = |frames: &mut Frames| {
-        loop {
-            let mut out = ReadBuf::new(&mut place);
-            if !frames.pass_to(&mut out.unfilled()) {
-                break;
-            }
-            got.extend_from_slice(out.filled());
-        }
-    };
-    for part in bytes.chunks(step) {
-        frames.received().extend_from_slice(part);
-        take(&mut frames);
-        frames.free_if_empty();
-    }
-    frames.pass_all();
-    take(&mut frames);
-    got
-}
 
 fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     let mut out = BytesMut::new();
