@@ -1,9 +1,12 @@
 //! Priorities, memory and systemd on Linux.
 
+use std::ffi::OsStr;
 use std::io;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 
 use rustix::mm::{MlockAllFlags, mlockall};
-use sd_notify::NotifyState;
 
 pub(super) fn lower_priority(niceness: i32) -> io::Result<()> {
     rustix::process::nice(niceness)?;
@@ -21,12 +24,42 @@ pub(super) fn lock_memory() -> io::Result<()> {
 }
 
 pub(super) fn notify_ready() -> io::Result<()> {
-    sd_notify::notify(false, &[NotifyState::Ready])
+    match std::env::var_os("NOTIFY_SOCKET") {
+        Some(socket) if !socket.is_empty() => notify_ready_at(&socket),
+        _ => Ok(()),
+    }
+}
+
+/// Source: sd_notify(3): `@` begins a name in the abstract namespace.
+fn notify_ready_at(socket: &OsStr) -> io::Result<()> {
+    let address = match socket.as_bytes().strip_prefix(b"@") {
+        Some(name) => SocketAddr::from_abstract_name(name)?,
+        None => SocketAddr::from_pathname(socket)?,
+    };
+    UnixDatagram::unbound()?.send_to_addr(b"READY=1\n", &address)?;
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn systemd_is_reached_by_a_path_and_by_an_abstract_name() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("notify");
+        let name = path.to_str().unwrap();
+        for (variable, address) in [
+            (name.to_owned(), SocketAddr::from_pathname(name)),
+            (format!("@{name}"), SocketAddr::from_abstract_name(name)),
+        ] {
+            let systemd = UnixDatagram::bind_addr(&address.unwrap()).unwrap();
+            notify_ready_at(variable.as_ref()).unwrap();
+            let mut message = [0; 16];
+            let len = systemd.recv(&mut message).unwrap();
+            assert_eq!(&message[..len], b"READY=1\n");
+        }
+    }
 
     #[test]
     fn pages_stay_small() {
