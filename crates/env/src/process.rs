@@ -32,6 +32,13 @@ pub fn lock_memory() -> io::Result<()> {
     system::lock_memory()
 }
 
+/// The memory that this process may use, in bytes: the least of what the machine has, the limits of
+/// its control groups, and its limits of data. `None` on other systems than Linux.
+#[must_use]
+pub fn memory_limit() -> Option<u64> {
+    system::memory_limit()
+}
+
 /// Tells systemd that this process is ready. Does nothing if systemd has not started it, and on
 /// other systems than Linux.
 ///

@@ -5,8 +5,10 @@ use std::io;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::path::Path;
 
 use rustix::mm::{MlockAllFlags, mlockall};
+use rustix::process::{Resource, getrlimit};
 
 pub(super) fn lower_priority(niceness: i32) -> io::Result<()> {
     rustix::process::nice(niceness)?;
@@ -21,6 +23,42 @@ pub(super) fn disable_huge_pages() {
 pub(super) fn lock_memory() -> io::Result<()> {
     let flags = MlockAllFlags::CURRENT | MlockAllFlags::FUTURE | MlockAllFlags::ONFAULT;
     Ok(mlockall(flags)?)
+}
+
+pub(super) fn memory_limit() -> Option<u64> {
+    let data = getrlimit(Resource::Data).current;
+    let limits = memory_limits(|path| std::fs::read_to_string(path).ok());
+    limits.into_iter().chain(data).min()
+}
+
+/// The memory of the machine, and the limits of the control groups of this process and above it.
+fn memory_limits(read: impl Fn(&Path) -> Option<String>) -> Vec<u64> {
+    let machine = read("/proc/meminfo".as_ref()).and_then(|text| {
+        let total = text
+            .lines()
+            .find_map(|line| line.strip_prefix("MemTotal:"))?;
+        total
+            .trim_end_matches("kB")
+            .trim()
+            .parse::<u64>()
+            .ok()?
+            .checked_mul(1 << 10)
+    });
+    let mut limits = Vec::from_iter(machine);
+    let groups = read("/proc/self/cgroup".as_ref()).unwrap_or_default();
+    for line in groups.lines() {
+        let (root, file, group) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
+            [_, "", group] => ("/sys/fs/cgroup", "memory.max", group),
+            [_, "memory", group] => ("/sys/fs/cgroup/memory", "memory.limit_in_bytes", group),
+            _ => continue,
+        };
+        // In a container, the group may be mounted as the root.
+        for group in Path::new(group.trim_start_matches('/')).ancestors() {
+            let limit = read(&Path::new(root).join(group).join(file));
+            limits.extend(limit.and_then(|limit| limit.trim().parse::<u64>().ok()));
+        }
+    }
+    limits
 }
 
 pub(super) fn notify_ready() -> io::Result<()> {
@@ -59,6 +97,23 @@ mod tests {
             let len = systemd.recv(&mut message).unwrap();
             assert_eq!(&message[..len], b"READY=1\n");
         }
+    }
+
+    #[test]
+    fn limits_of_memory_are_found_in_both_versions_of_control_groups() {
+        let limits = memory_limits(|path| {
+            let text = match path.to_str()? {
+                "/proc/meminfo" => "MemTotal:     8 kB\nMemFree: 1 kB\n",
+                "/proc/self/cgroup" => "3:cpu:/a\n2:memory:/a\n0::/b/c\n",
+                "/sys/fs/cgroup/memory/memory.limit_in_bytes" => "300\n",
+                "/sys/fs/cgroup/b/c/memory.max" => "max\n",
+                "/sys/fs/cgroup/b/memory.max" => "500\n",
+                _ => return None,
+            };
+            Some(text.to_owned())
+        });
+        assert_eq!(limits, [8192, 300, 500]);
+        assert!(memory_limit().is_some());
     }
 
     #[test]

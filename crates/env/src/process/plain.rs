@@ -13,6 +13,10 @@ pub(super) fn lock_memory() -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
+pub(super) fn memory_limit() -> Option<u64> {
+    None
+}
+
 pub(super) fn notify_ready() -> io::Result<()> {
     Ok(())
 }
