@@ -18,6 +18,7 @@ mod error;
 pub mod nested;
 pub mod schema;
 mod secrets;
+pub mod summary;
 
 pub use error::{ApiError, Code};
 

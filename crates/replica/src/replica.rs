@@ -6,6 +6,7 @@
 
 mod install;
 mod quota;
+mod slow_entry;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -308,7 +309,8 @@ impl Replica {
         fail::fail_point!("beforeApplyOneEntryNormal");
         let index = entry.index;
         let failed = |error| ApplyError { index, error };
-        let entry = Store::decode(entry.payload).map_err(failed)?;
+        let payload = entry.payload;
+        let entry = Store::decode(payload.clone()).map_err(failed)?;
         let (id, operation) = (entry.id, operation_of(entry.request.as_ref()));
         let (recipient, meter) = match entry.request.as_ref().is_some_and(returns_rows) {
             true => self.parts.pending_requests.recipient(id),
@@ -330,9 +332,12 @@ impl Replica {
         self.count(&applied);
         // As in etcd, a compaction counts as successful if the revision was already compacted.
         let success = matches!(applied.answer, Ok(_) | Err(ApiError::Compacted));
-        let took = now.saturating_sub(since).as_secs_f64();
+        let (took, slow) = (now.saturating_sub(since), self.parts.slow_apply);
+        if took >= slow {
+            slow_entry::warn(&payload, operation, &applied.answer, took, slow);
+        }
         let durations = &self.parts.metrics.server.apply_duration_seconds;
-        durations.observe(operation, success, took);
+        durations.observe(operation, success, took.as_secs_f64());
         match &applied.effect {
             Some(Effect::Auth(tokens)) => self.note_users(tokens.as_ref()),
             Some(effect) => self.parts.lessor.on_applied(effect, self.parts.clock.now()),
@@ -417,7 +422,7 @@ impl Replica {
                 took = %GoDuration::from(took),
                 "expected-duration" = %GoDuration::from(self.parts.slow_apply),
                 entries,
-                "apply request took too long"
+                "applying a batch of entries took too long"
             );
         }
     }

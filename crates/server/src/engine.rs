@@ -93,6 +93,8 @@ pub(crate) struct Engine {
     pub(crate) heartbeat_interval: Duration,
     /// Calls that take longer are logged.
     pub(crate) slow_call: Duration,
+    /// Reads that take longer are logged.
+    pub(crate) slow_read: Duration,
     /// Interval of progress notifications on watch streams without events.
     pub(crate) watch_progress: Duration,
     pub(crate) clock: Arc<dyn Clock>,

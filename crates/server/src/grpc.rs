@@ -22,6 +22,7 @@ mod range_reply;
 mod range_stream;
 pub(crate) mod reply;
 mod request_body;
+mod slow_calls;
 mod snapshot;
 pub(crate) mod status;
 mod watch;

@@ -4,13 +4,12 @@ use std::collections::VecDeque;
 use std::fmt::Display;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
 use ferrod_auth::AuthInfo;
-use ferrod_gotext::GoDuration;
 use ferrod_logging::excerpt;
 use ferrod_metrics::Rpc;
 use ferrod_mvcc::{Reader, WorkLimit};
@@ -35,7 +34,6 @@ use super::{
     status, watch,
 };
 use crate::audit::{Audited, AuditedCall};
-use crate::engine::Engine;
 use crate::long_reads::{ConnectionLimits, SHORT_READ_BYTES};
 use crate::unsent::COUNTED_BYTES_MIN;
 use crate::worker::Worker;
@@ -89,8 +87,8 @@ pub(super) fn call(
     let mut call = match Call::admit(worker, limits, rpc, credentials, &headers, began) {
         Ok(call) => call,
         Err(refused) => {
-            let refused = finish(&engine, rpc, began, record, Err(refused));
-            return Either::Left(ready(refused));
+            record.end(Err(&refused), engine.clock.now().saturating_sub(began));
+            return Either::Left(ready(reply::error(&refused)));
         }
     };
     call.audited = record.audited();
@@ -102,19 +100,13 @@ pub(super) fn call(
             }
             Err(refused) => Err(refused),
         };
-        finish(&engine, rpc, began, record, answered)
+        finish(&call, record, answered)
     })
 }
 
 /// Records how a call ended, and returns its response.
-fn finish(
-    engine: &Engine,
-    rpc: Rpc,
-    began: Duration,
-    record: CallRecord,
-    answered: Answered,
-) -> Response<ReplyBody> {
-    let took = engine.clock.now().saturating_sub(began);
+fn finish(call: &Call, record: CallRecord, answered: Answered) -> Response<ReplyBody> {
+    let took = call.worker.engine.clock.now().saturating_sub(call.began);
     match answered {
         Ok(mut response) => {
             match response.body_mut() {
@@ -122,9 +114,10 @@ fn finish(
                 ReplyBody::Stream { record: slot, .. } => *slot = Some(record),
                 ReplyBody::Message { pieces, .. } => {
                     let bytes: usize = pieces.iter().map(Bytes::len).sum();
-                    record.count_sent(1, bytes.saturating_sub(PREFIX_BYTES));
+                    let bytes = bytes.saturating_sub(PREFIX_BYTES);
+                    record.count_sent(1, bytes);
                     record.end_with(pieces, took);
-                    warn_if_slow(engine, rpc, took);
+                    call.warn_if_slow(took, bytes);
                 }
                 // This never happens: calls are not answered with HTTP pages.
                 ReplyBody::Page(_) | ReplyBody::Parts(_) => record.end(Ok(()), took),
@@ -133,7 +126,7 @@ fn finish(
         }
         Err(status) => {
             record.end(Err(&status), took);
-            warn_if_slow(engine, rpc, took);
+            call.warn_if_slow(took, 0);
             reply::error(&status)
         }
     }
@@ -144,19 +137,6 @@ fn finish(
 #[inline(never)]
 fn poll_route<F: Future>(answered: Pin<&mut F>, cx: &mut Context<'_>) -> Poll<F::Output> {
     answered.poll(cx)
-}
-
-fn warn_if_slow(engine: &Engine, rpc: Rpc, took: Duration) {
-    // These wait for other clients.
-    let waits = matches!(rpc, Rpc::Lock | Rpc::ElectionCampaign);
-    if took >= engine.slow_call && !waits {
-        tracing::warn!(
-            "time-spent" = %GoDuration::from(took),
-            "response-type" = %format!("/{}/{}", rpc.service(), rpc.method()),
-            "expected-duration" = %GoDuration::from(engine.slow_call),
-            "request stats"
-        );
-    }
 }
 
 /// A call, with the runtime that answers it.
@@ -171,6 +151,8 @@ pub(crate) struct Call {
     pub(super) user: AuthInfo,
     /// When the call arrived.
     pub(crate) began: Duration,
+    /// The only message of the call, when it has arrived. It is logged if the call is slow.
+    pub(super) request: OnceLock<Bytes>,
     /// What the audit log will say about the call, if there is one.
     pub(crate) audited: Option<Arc<AuditedCall>>,
     /// The headers for the calls of which this one consists, if it does.
@@ -211,6 +193,7 @@ impl Call {
             credentials,
             user: AuthInfo::default(),
             began,
+            request: OnceLock::new(),
             audited: None,
             inner_headers: concurrency::inner_headers(rpc, headers.all),
         })
@@ -293,6 +276,7 @@ impl Call {
         message: Bytes,
         decode: impl FnOnce(Bytes) -> Result<Q, E>,
     ) -> Result<Q, Status> {
+        self.request.get_or_init(|| message.clone());
         let request = decode(message).map_err(undecodable)?;
         self.audit(&request);
         Ok(request)

@@ -17,7 +17,8 @@ use tonic::Status;
 
 use super::dispatch::Call;
 use super::range_reply::RangeReply;
-use super::reply::{self, ReplyBody};
+use super::reply::{self, PREFIX_BYTES, ReplyBody};
+use super::slow_calls::ReadResponse;
 use super::status;
 use crate::engine::Engine;
 
@@ -51,6 +52,11 @@ pub(super) async fn range(
     let durations = &engine.metrics.server.request_duration_seconds;
     durations.observe(Operation::Range, read.is_ok(), took.as_secs_f64());
     let (rows, found) = read?;
+    let response = ReadResponse::Range {
+        rows: rows.rows(),
+        bytes: rows.row_bytes(),
+    };
+    call.warn_if_slow_read(took, response);
     right.confirm(engine)?;
     let header = engine.header(found.revision);
     let pieces = rows.finish(Some(&header), found.more, found.count)?;
@@ -138,13 +144,19 @@ pub(super) async fn txn(call: &Call, request: TxnRequest) -> Result<Response<Rep
         Ok((reply::encode_frame(&answer), operations))
     });
     let read = read.await?;
-    let took = engine.clock.now().saturating_sub(before).as_secs_f64();
+    let now = engine.clock.now();
+    let took = now.saturating_sub(before).as_secs_f64();
     let durations = &engine.metrics.server.request_duration_seconds;
     durations.observe(Operation::ReadonlyTxn, read.is_ok(), took);
     let (frame, operations) = read.map_err(|error| status::of_store(&engine.recovery, error))?;
     right.confirm(engine)?;
     engine.count(&operations);
-    Ok(call.encoded(VecDeque::from([frame?])))
+    let frame = frame?;
+    let response = ReadResponse::Txn {
+        bytes: frame.len() - PREFIX_BYTES,
+    };
+    call.warn_if_slow_read(now.saturating_sub(call.began), response);
+    Ok(call.encoded(VecDeque::from([frame])))
 }
 
 pub(super) async fn compact(

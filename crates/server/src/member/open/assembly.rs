@@ -397,6 +397,7 @@ impl SharedParts {
             election_timeout: config.raft.election_timeout,
             heartbeat_interval: config.raft.heartbeat_interval,
             slow_call: config.warning_unary_request_duration,
+            slow_read: config.warning_apply_duration,
             watch_progress: config.watch_progress_notify_interval,
             clock: self.clock,
             node: node.clone(),
