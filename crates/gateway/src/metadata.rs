@@ -36,7 +36,10 @@ impl Metadata {
                 metadata.headers.append(name, value.clone());
             } else if name == TIMEOUT && !value.is_empty() {
                 metadata.timeout = Some(timeout(value)?);
-                metadata.headers.insert(TIMEOUT, value.clone());
+                // gRPC allows no sign, and only 8 digits.
+                if value.len() <= 9 && !value.as_bytes().starts_with(b"+") {
+                    metadata.headers.insert(TIMEOUT, value.clone());
+                }
             } else if let Some(rest) = name.as_str().strip_prefix(PREFIX)
                 // gRPC uses these itself.
                 && !rest.starts_with("grpc-")

@@ -5,6 +5,7 @@ mod authorize;
 pub(crate) mod call;
 mod call_record;
 mod cluster;
+mod compression;
 mod concurrency;
 pub(crate) mod credentials;
 pub(crate) mod dispatch;

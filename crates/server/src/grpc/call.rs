@@ -9,6 +9,9 @@ use tonic::Status;
 use super::messages::Encoding;
 use super::status;
 
+/// A shorter timeout is over before the headers are read.
+const TIMEOUT_MIN: Duration = Duration::from_micros(1);
+
 /// The headers that matter for a call. They are found in one pass, because a search for each would
 /// take several percent of a small read.
 pub(super) struct CallHeaders<'h> {
@@ -80,7 +83,7 @@ impl CallOptions {
     ///
     /// # Errors
     /// `InvalidArgument` if `client-api-version` is not UTF-8; `Unimplemented` for an unknown
-    /// compression.
+    /// compression; `Internal` for an invalid timeout, and `DeadlineExceeded` for one that is over.
     pub(super) fn from_headers(headers: &CallHeaders<'_>) -> Result<CallOptions, Status> {
         if let Some(version) = headers.client_version
             && std::str::from_utf8(version.as_bytes()).is_err()
@@ -94,11 +97,21 @@ impl CallOptions {
             encoding,
             header_bytes: headers.bytes,
             has_leader: headers.has_leader.is_some_and(|value| value == "true"),
-            timeout: headers
-                .timeout
-                .and_then(|value| value.to_str().ok())
-                .and_then(parse_timeout),
+            timeout: headers.timeout.map(timeout).transpose()?,
         })
+    }
+}
+
+fn timeout(value: &HeaderValue) -> Result<Duration, Status> {
+    match value.to_str().ok().and_then(parse_timeout) {
+        Some(timeout) if timeout < TIMEOUT_MIN => Err(status::deadline_exceeded()),
+        Some(timeout) => Ok(timeout),
+        None => {
+            let value = ferrod_logging::excerpt(value);
+            Err(Status::internal(format!(
+                "malformed grpc-timeout: {value:?}"
+            )))
+        }
     }
 }
 

@@ -146,7 +146,7 @@ fn cancellation(call: &Call, caller_is_gone: oneshot::Receiver<()>) -> Cancellat
         };
         tokio::select! {
             _ = caller_is_gone => Status::cancelled("context canceled"),
-            () = is_late => Status::deadline_exceeded("context deadline exceeded"),
+            () = is_late => status::deadline_exceeded(),
             () = stopped => status::of(ApiError::Stopped),
         }
     })

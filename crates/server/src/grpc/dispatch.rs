@@ -26,12 +26,12 @@ use super::call::{CallHeaders, CallOptions};
 use super::call_record::CallRecord;
 use super::concurrency::InnerCalls;
 use super::credentials::CallCredentials;
-use super::messages::{Messages, undecodable};
+use super::messages::{Encoding, Messages, undecodable};
 use super::reply::{self, PREFIX_BYTES, ReplyBody};
 use super::request_body::RequestBody;
 use super::{
-    auth, cluster, concurrency, downgrade, health, kv, lease, maintenance, range_stream, snapshot,
-    status, watch,
+    auth, cluster, compression, concurrency, downgrade, health, kv, lease, maintenance,
+    range_stream, snapshot, status, watch,
 };
 use crate::audit::{Audited, AuditedCall};
 use crate::long_reads::{ConnectionLimits, SHORT_READ_BYTES};
@@ -92,6 +92,9 @@ pub(super) fn call(
         }
     };
     call.audited = record.audited();
+    // Calls of this process only inherit the header.
+    call.compresses =
+        call.options.encoding == Encoding::Gzip && matches!(body, RequestBody::Network(_));
     Either::Right(async move {
         let answered = match call.authorize().await {
             Ok(()) => {
@@ -111,7 +114,16 @@ fn finish(call: &Call, record: CallRecord, answered: Answered) -> Response<Reply
         Ok(mut response) => {
             match response.body_mut() {
                 // The end of a stream is noted when it ends.
-                ReplyBody::Stream { record: slot, .. } => *slot = Some(record),
+                ReplyBody::Stream {
+                    record: slot,
+                    deadline,
+                    ..
+                } => {
+                    *slot = Some(record);
+                    *deadline = call
+                        .time_left()
+                        .map(|left| Box::pin(tokio::time::sleep(left)));
+                }
                 ReplyBody::Message { pieces, .. } => {
                     let bytes: usize = pieces.iter().map(Bytes::len).sum();
                     let bytes = bytes.saturating_sub(PREFIX_BYTES);
@@ -120,9 +132,14 @@ fn finish(call: &Call, record: CallRecord, answered: Answered) -> Response<Reply
                     call.warn_if_slow(took, bytes);
                 }
                 // This never happens: calls are not answered with HTTP pages.
-                ReplyBody::Page(_) | ReplyBody::Parts(_) => record.end(Ok(()), took),
+                ReplyBody::Page(_) | ReplyBody::Parts(_) | ReplyBody::Other(_) => {
+                    record.end(Ok(()), took)
+                }
             }
-            response
+            match call.compresses {
+                true => compression::compress(response),
+                false => response,
+            }
         }
         Err(status) => {
             record.end(Err(&status), took);
@@ -146,6 +163,8 @@ pub(crate) struct Call {
     pub(super) limits: Arc<ConnectionLimits>,
     pub(crate) options: CallOptions,
     pub(crate) rpc: Rpc,
+    /// Whether responses are compressed, as the requests may be.
+    compresses: bool,
     pub(super) credentials: CallCredentials,
     /// The user when the call arrived. There is none while authentication is disabled.
     pub(super) user: AuthInfo,
@@ -190,6 +209,7 @@ impl Call {
             limits,
             options,
             rpc,
+            compresses: false,
             credentials,
             user: AuthInfo::default(),
             began,
@@ -276,10 +296,20 @@ impl Call {
         message: Bytes,
         decode: impl FnOnce(Bytes) -> Result<Q, E>,
     ) -> Result<Q, Status> {
+        // The message may have come long after the headers.
+        if self.time_left().is_some_and(|left| left.is_zero()) {
+            return Err(status::deadline_exceeded());
+        }
         self.request.get_or_init(|| message.clone());
         let request = decode(message).map_err(undecodable)?;
         self.audit(&request);
         Ok(request)
+    }
+
+    /// What is left of the client's timeout, if it has one.
+    fn time_left(&self) -> Option<Duration> {
+        let deadline = self.began + self.options.timeout?;
+        Some(deadline.saturating_sub(self.worker.engine.clock.now()))
     }
 
     /// Notes in the audit log what the request is about.

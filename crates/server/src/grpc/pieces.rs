@@ -26,6 +26,16 @@ impl Pieces {
             self.rest.push_back(piece);
         }
     }
+
+    /// Takes at most `bytes_max` bytes from the first buffer, without copying them.
+    pub(crate) fn take_front(&mut self, bytes_max: usize) -> Bytes {
+        let front = self.first.split_to(self.first.len().min(bytes_max));
+        self.remaining -= front.len();
+        if self.first.is_empty() {
+            self.first = self.rest.pop_front().unwrap_or_default();
+        }
+        front
+    }
 }
 
 /// A single message.

@@ -1,6 +1,7 @@
 //! The body of a response: one encoded message, a stream of messages, or an HTTP page.
 
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -12,6 +13,7 @@ use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use http_body::{Body, Frame};
 use http_body_util::Full;
 use prost::Message;
+use tokio::time::Sleep;
 use tonic::Status;
 
 use super::call_record::CallRecord;
@@ -51,11 +53,15 @@ pub(crate) enum ReplyBody {
         record: Option<CallRecord>,
         /// Ready when the member stops.
         stopped: Stopped,
+        /// The end of the client's timeout.
+        deadline: Option<Pin<Box<Sleep>>>,
     },
     /// An HTTP page, or a gRPC error without a message.
     Page(Full<Bytes>),
     /// The body of an HTTP response that is sent in parts, such as the events of a watch.
     Parts(BodyParts),
+    /// One of these in another form.
+    Other(Pin<Box<dyn Body<Data = Pieces, Error = Infallible> + Send>>),
 }
 
 /// Parts of an HTTP body. An error cannot be sent once the response has begun, so the last part
@@ -79,7 +85,7 @@ impl ReplyBody {
 
 impl Body for ReplyBody {
     type Data = Pieces;
-    type Error = std::convert::Infallible;
+    type Error = Infallible;
 
     fn poll_frame(
         self: Pin<&mut Self>,
@@ -103,8 +109,16 @@ impl Body for ReplyBody {
                 ended,
                 record,
                 stopped,
+                deadline,
             } => {
-                let frame = match std::task::ready!(poll_stream(source, stopped, cx)) {
+                let is_late = deadline
+                    .as_mut()
+                    .is_some_and(|end| end.as_mut().poll(cx).is_ready());
+                let next = match is_late {
+                    true => Some(Err(status::deadline_exceeded())),
+                    false => std::task::ready!(poll_stream(source, stopped, cx)),
+                };
+                let frame = match next {
                     Some(Ok(frames)) => {
                         if let Some(call) = record {
                             let prefixes = frames.messages * PREFIX_BYTES;
@@ -133,12 +147,14 @@ impl Body for ReplyBody {
                 let part = std::task::ready!(parts.as_mut().poll_next(cx));
                 Poll::Ready(part.map(|part| Ok(Frame::data(part.into()))))
             }
+            ReplyBody::Other(body) => body.as_mut().poll_frame(cx),
         }
     }
 
     fn size_hint(&self) -> http_body::SizeHint {
         match self {
             ReplyBody::Page(full) => full.size_hint(),
+            ReplyBody::Other(body) => body.size_hint(),
             ReplyBody::Message { .. } | ReplyBody::Stream { .. } | ReplyBody::Parts(_) => {
                 http_body::SizeHint::default()
             }
@@ -150,6 +166,7 @@ impl Body for ReplyBody {
             ReplyBody::Message { ended, .. } | ReplyBody::Stream { ended, .. } => *ended,
             ReplyBody::Page(full) => full.is_end_stream(),
             ReplyBody::Parts(_) => false,
+            ReplyBody::Other(body) => body.is_end_stream(),
         }
     }
 }
@@ -222,6 +239,7 @@ pub(crate) fn stream(
         ended: false,
         record: None,
         stopped: Box::pin(stopped),
+        deadline: None,
     })
 }
 

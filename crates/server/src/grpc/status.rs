@@ -28,6 +28,11 @@ pub(crate) fn of_auth(error: ferrod_auth::Error) -> Status {
     }
 }
 
+/// The status when the timeout of the client is over.
+pub(crate) fn deadline_exceeded() -> Status {
+    Status::deadline_exceeded("context deadline exceeded")
+}
+
 /// The status for a failed read of the key space. If the data are damaged, this member must
 /// recover.
 pub(crate) fn of_read(recovery: &RecoveryState, error: ferrod_mvcc::Error) -> Status {

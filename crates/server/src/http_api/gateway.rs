@@ -25,6 +25,7 @@ use tonic::{Code, Status};
 
 use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
+use crate::grpc::status::deadline_exceeded;
 use requests::{JsonRequests, Refusal};
 use responses::JsonResponses;
 
@@ -142,10 +143,6 @@ async fn within<T>(
             .unwrap_or_else(|_| Err(deadline_exceeded())),
         None => call.await,
     }
-}
-
-fn deadline_exceeded() -> Status {
-    Status::deadline_exceeded("context deadline exceeded")
 }
 
 /// Responds with an error.

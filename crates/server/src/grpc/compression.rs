@@ -1,0 +1,83 @@
+//! Compresses the responses of a call whose requests may be compressed, as Go's gRPC library does.
+
+use std::io::Write;
+
+use bytes::{Buf, Bytes, BytesMut};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use futures_util::stream;
+use http::{HeaderValue, Response};
+use http_body::Frame;
+use http_body_util::{BodyExt, StreamBody};
+
+use super::pieces::Pieces;
+use super::reply::{PREFIX_BYTES, ReplyBody};
+
+/// So many bytes are compressed before other tasks run, which takes a few milliseconds.
+const TURN_BYTES: usize = 128 << 10;
+
+/// The same response, with each of its messages compressed by gzip.
+pub(super) fn compress(mut response: Response<ReplyBody>) -> Response<ReplyBody> {
+    let gzip = HeaderValue::from_static("gzip");
+    response.headers_mut().insert("grpc-encoding", gzip);
+    response.map(|body| {
+        let messages = Uncompressed {
+            body,
+            rest: Pieces::default(),
+        };
+        let frames = stream::unfold(messages, |mut messages| async {
+            Some((Ok(messages.next().await?), messages))
+        });
+        ReplyBody::Other(Box::pin(StreamBody::new(frames)))
+    })
+}
+
+/// A body whose frames may contain several messages, or parts of one.
+struct Uncompressed {
+    body: ReplyBody,
+    /// What is left of the current frame.
+    rest: Pieces,
+}
+
+impl Uncompressed {
+    /// The next message in its compressed form, or the trailers.
+    async fn next(&mut self) -> Option<Frame<Pieces>> {
+        let mut prefix = BytesMut::new();
+        while prefix.len() < PREFIX_BYTES {
+            match self.take(PREFIX_BYTES - prefix.len()).await {
+                Ok(part) => prefix.extend_from_slice(&part),
+                Err(end) => return end,
+            }
+        }
+        let mut left = (&prefix[1..]).get_u32() as usize;
+        if left == 0 {
+            return Some(Frame::data(prefix.freeze().into()));
+        }
+        let mut encoder = GzEncoder::new(vec![1; PREFIX_BYTES], Compression::fast());
+        while left > 0 {
+            let part = match self.take(left.min(TURN_BYTES)).await {
+                Ok(part) => part,
+                Err(end) => return end,
+            };
+            encoder.write_all(&part).expect("a Vec takes any bytes");
+            left -= part.len();
+            if left > 0 {
+                tokio::task::yield_now().await;
+            }
+        }
+        let mut message = encoder.finish().expect("a Vec takes any bytes");
+        // A message has less than 2 GiB, and gzip adds little.
+        let len = (message.len() - PREFIX_BYTES) as u32;
+        message[1..PREFIX_BYTES].copy_from_slice(&len.to_be_bytes());
+        Some(Frame::data(Bytes::from(message).into()))
+    }
+
+    /// Takes at most `bytes_max` of the next bytes. If there are no more, the error has the trailers.
+    async fn take(&mut self, bytes_max: usize) -> Result<Bytes, Option<Frame<Pieces>>> {
+        while !self.rest.has_remaining() {
+            let Ok(frame) = self.body.frame().await.ok_or(None)?;
+            self.rest = frame.into_data().map_err(Some)?;
+        }
+        Ok(self.rest.take_front(bytes_max))
+    }
+}
