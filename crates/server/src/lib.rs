@@ -30,6 +30,7 @@ mod audit;
 mod backup;
 mod client_versions;
 mod compat;
+mod connection_limits;
 mod corruption_check;
 mod dashboard;
 mod engine;

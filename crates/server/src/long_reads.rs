@@ -16,8 +16,8 @@ use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
 use tokio::sync::Semaphore;
 
-use crate::unfinished::{UnfinishedOfConnection, UnfinishedRequests};
-use crate::unsent::UnsentResponses;
+use crate::connection_limits::{ConnectionLimits, MemberLimits};
+use crate::unsent::Room;
 
 /// Limit of the effort on the thread of the connection: about 5 ms, which suffices for 10,000 keys
 /// with values of 1 KiB.
@@ -30,45 +30,18 @@ const PERMITS_MAX: usize = 8;
 /// Executes long reads.
 pub(crate) struct LongReads {
     views: Views,
-    /// The permits of each queue.
-    permits: [Arc<Semaphore>; QUEUES.len()],
+    permits: ReadPermits,
     /// Number of permits that a connection may use in each queue.
     permits_per_connection: usize,
+    member_limits: MemberLimits,
 }
 
-/// The limits of one connection, and the address of its client.
-pub(crate) struct ConnectionLimits {
-    /// The address of the client; `None` for a unix socket.
-    pub(crate) remote: Option<SocketAddr>,
-    /// The permits of each queue.
-    permits: [Arc<Semaphore>; QUEUES.len()],
-    /// The permit to hash or compare a password.
-    pub(crate) passwords: Arc<Semaphore>,
-    /// The requests that have not arrived completely.
-    pub(crate) unfinished: Arc<UnfinishedOfConnection>,
-    /// The responses to reads that the client has not read yet.
-    pub(crate) unsent: Arc<UnsentResponses>,
-    /// The same for responses to writes.
-    pub(crate) unsent_of_writes: Arc<UnsentResponses>,
-    /// Whether the connection sends a backup, and must let others run in between.
-    pub(crate) sends_backup: Arc<AtomicBool>,
-}
+/// The permits of each queue.
+pub(crate) struct ReadPermits([Arc<Semaphore>; QUEUES.len()]);
 
-impl ConnectionLimits {
-    pub(crate) fn new(
-        remote: Option<SocketAddr>,
-        long_reads_max: usize,
-        unfinished: &Arc<UnfinishedRequests>,
-    ) -> ConnectionLimits {
-        ConnectionLimits {
-            remote,
-            permits: permits(long_reads_max),
-            passwords: Arc::new(Semaphore::new(1)),
-            unfinished: Arc::new(UnfinishedOfConnection::new(unfinished.clone())),
-            unsent: UnsentResponses::of_reads(),
-            unsent_of_writes: UnsentResponses::of_writes(),
-            sends_backup: Arc::default(),
-        }
+impl ReadPermits {
+    pub(crate) fn new(count: usize) -> ReadPermits {
+        ReadPermits(std::array::from_fn(|_| Arc::new(Semaphore::new(count))))
     }
 }
 
@@ -78,19 +51,15 @@ impl LongReads {
         let count = processors.clamp(2, PERMITS_MAX);
         LongReads {
             views,
-            permits: permits(count),
+            permits: ReadPermits::new(count),
             permits_per_connection: count / 2,
+            member_limits: MemberLimits::new(processors),
         }
     }
 
-    /// The limits of a new connection from this address. `unfinished` are the requests of its
-    /// runtime.
-    pub(crate) fn connection_limits(
-        &self,
-        remote: Option<SocketAddr>,
-        unfinished: &Arc<UnfinishedRequests>,
-    ) -> ConnectionLimits {
-        ConnectionLimits::new(remote, self.permits_per_connection, unfinished)
+    /// The limits of a new connection from this address.
+    pub(crate) fn connection_limits(&self, remote: Option<SocketAddr>) -> ConnectionLimits {
+        ConnectionLimits::new(remote, self.permits_per_connection, &self.member_limits)
     }
 
     /// Reads as soon as there is a permit. If the call is cancelled, the read ends early.
@@ -146,9 +115,16 @@ impl LongReads {
         let (read, cancel) = (Arc::new(read), CancelOnDrop::default());
         for at in queues {
             // The thread keeps the permits, because the read may outlive the call for a moment.
-            let own_permit = limits.permits[at].clone().acquire_owned().await;
-            limits.unsent.room().await;
-            let permit = self.permits[at].clone().acquire_owned().await;
+            let own_permit = limits.long_reads.0[at].clone().acquire_owned().await;
+            let permit = loop {
+                limits.unsent_of_others.room(Room::Little).await;
+                limits.unsent.room(Room::Much).await;
+                let permit = self.permits.0[at].clone().acquire_owned().await;
+                // The reads that had the permit may have taken the room.
+                if limits.unsent.has_room(Room::Much) {
+                    break permit;
+                }
+            };
             let effort = WorkLimit::of(QUEUES[at]).canceled_by(cancel.is_cancelled.clone());
             let (mut reader, read) = (self.views.reader(), read.clone());
             let done = tokio::task::spawn_blocking(move || {
@@ -161,10 +137,6 @@ impl LongReads {
         }
         Ok(None)
     }
-}
-
-fn permits(count: usize) -> [Arc<Semaphore>; QUEUES.len()] {
-    std::array::from_fn(|_| Arc::new(Semaphore::new(count)))
 }
 
 /// Cancels the read of a call when the call is dropped.

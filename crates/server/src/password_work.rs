@@ -24,7 +24,7 @@ use ferrod_proto::ApiError;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::long_reads::ConnectionLimits;
+use crate::connection_limits::ConnectionLimits;
 
 /// Limit of remembered addresses. Above it, all are forgotten.
 const GUESSERS_MAX: usize = 10_000;
@@ -178,10 +178,11 @@ mod tests {
     use futures_util::future::{join, join_all};
 
     use super::*;
+    use crate::connection_limits::MemberLimits;
 
     fn connection_from(address: &str) -> ConnectionLimits {
         let remote = SocketAddr::new(address.parse().unwrap(), 1);
-        ConnectionLimits::new(Some(remote), 1, &Arc::default())
+        ConnectionLimits::new(Some(remote), 1, &MemberLimits::new(1))
     }
 
     fn work(patience: Duration) -> (PasswordWork, PasswordHash) {

@@ -3,6 +3,7 @@
 
 mod accept;
 mod connection;
+mod counted_page;
 mod runtimes;
 
 pub(crate) use accept::accept_all;

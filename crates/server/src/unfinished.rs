@@ -2,7 +2,7 @@
 //!
 //! Anybody may begin requests, also while authentication is enabled, and a connection can carry any
 //! number of them. So their bytes are counted while they wait for more. A connection that needs too
-//! much gets errors. If all connections of a runtime need too much together, the requests that
+//! much gets errors. If all connections need too much together, the requests that
 //! began first end: those of clients in good faith arrive within moments.
 //!
 //! A request that arrives at once, as most do, is never counted.
@@ -21,13 +21,15 @@ use tonic::Status;
 /// Limit for one connection. It allows more than a hundred of the largest requests at the same
 /// time.
 const CONNECTION_BYTES_MAX: usize = 256 << 20;
-/// Limit for the connections of one runtime together.
+/// Limit for all connections together, for each runtime.
 const BYTES_MAX: usize = 2 * CONNECTION_BYTES_MAX;
+/// They may also take only one of so many parts of the memory.
+const MEMORY_PARTS: u64 = 4;
 /// What a request needs in addition to the bytes that have arrived.
 const REQUEST_BYTES: usize = 8 << 10;
 
-/// The unfinished requests of one runtime.
-#[derive(Debug, Default)]
+/// The unfinished requests of all connections.
+#[derive(Debug)]
 pub(crate) struct UnfinishedRequests {
     waiting: Mutex<Waiting>,
 }
@@ -37,6 +39,7 @@ struct Waiting {
     /// By age. A request that must end is no longer here.
     requests: BTreeMap<u64, WaitingRequest>,
     bytes: usize,
+    bytes_max: usize,
     begun: u64,
 }
 
@@ -50,7 +53,7 @@ struct WaitingRequest {
 /// The unfinished requests of one connection.
 #[derive(Debug)]
 pub(crate) struct UnfinishedOfConnection {
-    of_runtime: Arc<UnfinishedRequests>,
+    of_member: Arc<UnfinishedRequests>,
     bytes: Mutex<usize>,
 }
 
@@ -58,7 +61,7 @@ pub(crate) struct UnfinishedOfConnection {
 #[derive(Debug)]
 pub(crate) struct UnfinishedRequest {
     connection: Arc<UnfinishedOfConnection>,
-    /// Its place among the requests of the runtime.
+    /// Its place among the requests of the member.
     number: Option<u64>,
     bytes: usize,
 }
@@ -68,7 +71,28 @@ pub(crate) struct UnfinishedRequest {
 #[error("too many unfinished requests")]
 pub(crate) struct TooManyUnfinished;
 
+#[cfg(test)]
+impl Default for UnfinishedRequests {
+    fn default() -> UnfinishedRequests {
+        UnfinishedRequests::new(1, None)
+    }
+}
+
 impl UnfinishedRequests {
+    /// For a member with so many runtimes, which may use so many bytes of memory.
+    pub(crate) fn new(runtimes: usize, memory: Option<u64>) -> UnfinishedRequests {
+        let part = memory.and_then(|bytes| usize::try_from(bytes / MEMORY_PARTS).ok());
+        let waiting = Waiting {
+            bytes_max: BYTES_MAX
+                .saturating_mul(runtimes)
+                .min(part.unwrap_or(usize::MAX)),
+            ..Waiting::default()
+        };
+        UnfinishedRequests {
+            waiting: Mutex::new(waiting),
+        }
+    }
+
     /// Memory of all that wait for more data.
     #[cfg(test)]
     pub(crate) fn bytes(&self) -> usize {
@@ -84,9 +108,9 @@ impl From<TooManyUnfinished> for Status {
 
 impl UnfinishedOfConnection {
     /// For a new connection.
-    pub(crate) fn new(of_runtime: Arc<UnfinishedRequests>) -> UnfinishedOfConnection {
+    pub(crate) fn new(of_member: Arc<UnfinishedRequests>) -> UnfinishedOfConnection {
         UnfinishedOfConnection {
-            of_runtime,
+            of_member,
             bytes: Mutex::default(),
         }
     }
@@ -143,7 +167,7 @@ impl UnfinishedRequest {
         arrived: usize,
     ) -> Result<(), TooManyUnfinished> {
         let bytes = REQUEST_BYTES + arrived;
-        let mut waiting = self.connection.of_runtime.waiting.lock();
+        let mut waiting = self.connection.of_member.waiting.lock();
         let number = *self.number.get_or_insert_with(|| waiting.add(cx.waker()));
         let Some(request) = waiting.requests.get_mut(&number) else {
             return Err(TooManyUnfinished);
@@ -178,7 +202,7 @@ impl Waiting {
 
     /// Ends the oldest requests until the others are within the limit.
     fn end_oldest(&mut self) {
-        while self.bytes > BYTES_MAX
+        while self.bytes > self.bytes_max
             && let Some((_, request)) = self.requests.pop_first()
         {
             self.bytes -= request.bytes;
@@ -191,7 +215,7 @@ impl Drop for UnfinishedRequest {
     fn drop(&mut self) {
         let Some(number) = self.number else { return };
         *self.connection.bytes.lock() -= self.bytes;
-        let mut waiting = self.connection.of_runtime.waiting.lock();
+        let mut waiting = self.connection.of_member.waiting.lock();
         let removed = waiting.requests.remove(&number);
         waiting.bytes -= removed.as_ref().map_or(0, |request| request.bytes);
         // Its waker is dropped without the lock.
@@ -288,6 +312,15 @@ mod tests {
         assert_eq!(go_on, [false, false, true, true, true, true]);
         drop(requests);
         assert_eq!(runtime.bytes(), 0);
+    }
+
+    #[test]
+    fn a_small_member_keeps_less() {
+        let member = Arc::new(UnfinishedRequests::new(8, Some(512 << 20)));
+        let connection = Arc::new(UnfinishedOfConnection::new(member));
+        let mut requests = [(); 2].map(|()| connection.request());
+        assert!(requests.iter_mut().all(|request| waits(request, 100 << 20)));
+        assert!(!waits(&mut requests[0], 100 << 20));
     }
 
     #[test]

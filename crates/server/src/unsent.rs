@@ -1,82 +1,151 @@
-//! Limits the memory of responses that a client requests but does not read.
+//! Limits the memory of responses that clients request but do not read.
 //!
 //! A response stays in memory until its connection has sent all of it, which depends on the client.
-//! So a connection with too many such bytes must read some of them before it gets further responses
-//! to reads. Other connections are not affected.
+//! So a connection with too many such bytes must read some of them before it gets further responses.
 //!
-//! The rows that writes return have an account of their own. They are read when the entry is
-//! applied, which cannot wait, so a write loses its response if there is no room then. That must
-//! not happen only because the same client is receiving a long list.
+//! The member has a limit for all connections together. Each counts towards it with at most its own
+//! limit, so that a single huge response holds up nobody else. While that limit is exceeded, large
+//! responses wait, and connections that hardly read are closed to make room.
+//!
+//! There are three accounts of each kind, so that a client which is receiving a long list still gets
+//! its events and the responses to its writes. The rows that writes return are read when the entry is
+//! applied, which cannot wait, so a write loses its response if there is no room then.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicIsize, AtomicUsize, Ordering};
+use std::time::Duration;
 
 use ferrod_replica::ResponseMeter;
 use tokio::sync::Notify;
 
-/// Limit of unsent bytes of one connection. Above it, the connection gets no further responses to
-/// reads.
-const BYTES_MAX: usize = 256 << 20;
-/// The same for responses to writes.
-const OF_WRITES_BYTES_MAX: usize = 128 << 20;
-/// Smaller responses are not counted, because the number of concurrent calls is limited.
-pub(crate) const COUNTED_BYTES_MIN: usize = 16 << 10;
+/// Limit of an account of one connection.
+const BYTES_MAX: usize = 64 << 20;
+/// Limit of an account of the member. It takes three connections to exceed it.
+const MEMBER_BYTES_MAX: usize = 2 * BYTES_MAX;
+/// A connection with less is taken for one that reads what it gets.
+const IDLE_BYTES_MAX: usize = 64 << 10;
+/// Smaller responses are not counted: their calls need about as much memory in any case.
+const COUNTED_BYTES_MIN: usize = 4 << 10;
+/// Reads and writes get a smaller response also if their account has no room.
+pub(crate) const SMALL_BYTES_MAX: usize = 16 << 10;
+/// While the member has no room, a connection must send a part of its responses in this time.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// That part is one of so many.
+const PARTS: usize = 16;
 
-/// The responses of one connection that are not sent yet.
+/// One account of all connections together.
+#[derive(Debug, Default)]
+pub(crate) struct UnsentOfMember {
+    /// Two threads may change it in another order than the account of a connection, so it can be
+    /// negative for a moment.
+    bytes: AtomicIsize,
+    has_room_again: Notify,
+}
+
+/// One account of one connection.
+#[derive(Debug)]
 pub(crate) struct UnsentResponses {
+    of_member: Arc<UnsentOfMember>,
     bytes: AtomicUsize,
-    bytes_max: usize,
-    sent: Notify,
+    /// All bytes that were sent so far. It may wrap around.
+    sent_bytes: AtomicUsize,
+    has_shrunk: Notify,
+    is_not_idle: Notify,
 }
 
 /// Counts a response until it is sent, or its call is cancelled.
+#[derive(Debug)]
 pub(crate) struct UnsentResponse {
     of: Arc<UnsentResponses>,
     bytes: AtomicUsize,
 }
 
+/// What a response may need.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Room {
+    /// Any size.
+    Much,
+    /// About what the socket of a connection holds anyway. An idle connection always has that.
+    Little,
+}
+
+impl UnsentOfMember {
+    fn is_exceeded(&self) -> bool {
+        self.bytes.load(Ordering::Relaxed) > MEMBER_BYTES_MAX.cast_signed()
+    }
+
+    /// Notes that the account of a connection has changed.
+    fn change(&self, before: usize, after: usize) {
+        let share = |bytes: usize| bytes.min(BYTES_MAX).cast_signed();
+        let change = share(after) - share(before);
+        let total = self.bytes.fetch_add(change, Ordering::Relaxed);
+        if (total + change..total).contains(&MEMBER_BYTES_MAX.cast_signed()) {
+            self.has_room_again.notify_waiters();
+        }
+    }
+}
+
 impl UnsentResponses {
-    /// For the responses to reads.
-    pub(crate) fn of_reads() -> Arc<UnsentResponses> {
-        UnsentResponses::new(BYTES_MAX)
-    }
-
-    /// For the responses to writes.
-    pub(crate) fn of_writes() -> Arc<UnsentResponses> {
-        UnsentResponses::new(OF_WRITES_BYTES_MAX)
-    }
-
-    fn new(bytes_max: usize) -> Arc<UnsentResponses> {
+    /// The account of a new connection.
+    pub(crate) fn new(of_member: &Arc<UnsentOfMember>) -> Arc<UnsentResponses> {
         Arc::new(UnsentResponses {
+            of_member: of_member.clone(),
             bytes: AtomicUsize::new(0),
-            bytes_max,
-            sent: Notify::new(),
+            sent_bytes: AtomicUsize::new(0),
+            has_shrunk: Notify::new(),
+            is_not_idle: Notify::new(),
         })
     }
 
-    /// Waits until the client has read enough of earlier responses.
-    pub(crate) async fn room(&self) {
-        while !self.has_room() {
-            // This is created first, so that no notification is missed.
-            let sent = self.sent.notified();
-            if self.has_room() {
+    /// Waits until clients have read enough of earlier responses.
+    pub(crate) async fn room(&self, room: Room) {
+        while !self.has_room(room) {
+            // These are created first, so that no notification is missed.
+            let here = self.has_shrunk.notified();
+            let elsewhere = self.of_member.has_room_again.notified();
+            if self.has_room(room) {
                 return;
             }
-            sent.await;
+            tokio::select! {
+                () = here => {}
+                () = elsewhere => {}
+            }
         }
     }
 
-    /// Whether the client may get another response of any size.
-    pub(crate) fn has_room(&self) -> bool {
-        self.bytes.load(Ordering::Relaxed) < self.bytes_max
+    /// Whether the client may get another response.
+    pub(crate) fn has_room(&self, room: Room) -> bool {
+        let bytes = self.bytes();
+        let is_exempt = room == Room::Little && bytes < IDLE_BYTES_MAX;
+        is_exempt || bytes < BYTES_MAX && !self.of_member.is_exceeded()
     }
 
-    /// Counts a response of `bytes` until the returned value is dropped.
-    pub(crate) fn add(self: &Arc<Self>, bytes: usize) -> Option<UnsentResponse> {
+    /// Waits until the connection must be closed, because the member needs the room of responses
+    /// that its client hardly reads. Returns their size.
+    pub(crate) async fn stalled(&self) -> usize {
+        loop {
+            while self.bytes() < IDLE_BYTES_MAX {
+                self.is_not_idle.notified().await;
+            }
+            let (before, sent_before) = (self.bytes(), self.sent_bytes.load(Ordering::Relaxed));
+            tokio::time::sleep(PATIENCE).await;
+            let sent = self
+                .sent_bytes
+                .load(Ordering::Relaxed)
+                .wrapping_sub(sent_before);
+            let waiting = self.bytes().min(before).min(BYTES_MAX);
+            if waiting >= IDLE_BYTES_MAX && sent < waiting / PARTS && self.of_member.is_exceeded() {
+                return self.bytes();
+            }
+        }
+    }
+
+    /// Counts a response of `bytes` until the returned value is dropped. Each of its parts keeps it.
+    pub(crate) fn add(self: &Arc<Self>, bytes: usize) -> Option<Arc<UnsentResponse>> {
         (bytes >= COUNTED_BYTES_MIN).then(|| {
             let response = self.begin();
-            response.add(bytes);
-            response
+            response.grow(bytes);
+            Arc::new(response)
         })
     }
 
@@ -87,17 +156,36 @@ impl UnsentResponses {
             bytes: AtomicUsize::new(0),
         }
     }
+
+    fn bytes(&self) -> usize {
+        self.bytes.load(Ordering::Relaxed)
+    }
+}
+
+impl UnsentResponse {
+    /// Notes that a part of the response has left.
+    pub(crate) fn note_sent(&self, bytes: usize) {
+        self.of.sent_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    fn grow(&self, bytes: usize) {
+        self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        let before = self.of.bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.of.of_member.change(before, before + bytes);
+        if before < IDLE_BYTES_MAX && before + bytes >= IDLE_BYTES_MAX {
+            self.of.is_not_idle.notify_one();
+        }
+    }
 }
 
 impl ResponseMeter for UnsentResponse {
     fn has_room(&self) -> bool {
-        self.of.has_room()
+        self.of.has_room(Room::Much)
     }
 
     fn add(&self, bytes: usize) {
-        if bytes >= COUNTED_BYTES_MIN {
-            self.bytes.fetch_add(bytes, Ordering::Relaxed);
-            self.of.bytes.fetch_add(bytes, Ordering::Relaxed);
+        if bytes >= SMALL_BYTES_MAX {
+            self.grow(bytes);
         }
     }
 }
@@ -106,29 +194,12 @@ impl Drop for UnsentResponse {
     fn drop(&mut self) {
         let bytes = *self.bytes.get_mut();
         if bytes > 0 {
-            self.of.bytes.fetch_sub(bytes, Ordering::Relaxed);
-            self.of.sent.notify_waiters();
+            let before = self.of.bytes.fetch_sub(bytes, Ordering::Relaxed);
+            self.of.of_member.change(before, before - bytes);
+            self.of.has_shrunk.notify_waiters();
         }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use futures_util::FutureExt;
-
-    #[test]
-    fn a_client_that_does_not_read_gets_no_further_responses() {
-        let unsent = UnsentResponses::of_reads();
-        assert!(unsent.add(100).is_none());
-        let first = unsent.add(BYTES_MAX / 2);
-        assert!(unsent.room().now_or_never().is_some());
-        let second = unsent.add(BYTES_MAX);
-        let mut room = Box::pin(unsent.room());
-        assert!((&mut room).now_or_never().is_none());
-        drop(first);
-        assert!((&mut room).now_or_never().is_none());
-        drop(second);
-        assert!((&mut room).now_or_never().is_some());
-    }
-}
+mod tests;

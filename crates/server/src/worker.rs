@@ -11,9 +11,9 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::client_versions::ClientVersions;
+use crate::connection_limits::ConnectionLimits;
 use crate::engine::Engine;
-use crate::long_reads::{ConnectionLimits, LongReads};
-use crate::unfinished::UnfinishedRequests;
+use crate::long_reads::LongReads;
 
 /// How often a runtime releases its views of the backend.
 const UPKEEP_INTERVAL: Duration = Duration::from_millis(500);
@@ -26,8 +26,6 @@ pub(crate) struct Worker {
     /// Shared by all runtimes.
     pub(crate) long_reads: Arc<LongReads>,
     pub(crate) client_versions: ClientVersions,
-    /// The requests that have not arrived completely.
-    unfinished: Arc<UnfinishedRequests>,
     reader: Mutex<Reader>,
     stopping: watch::Receiver<bool>,
 }
@@ -48,7 +46,6 @@ impl Worker {
             watch_streams,
             long_reads,
             client_versions: ClientVersions::default(),
-            unfinished: Arc::default(),
             reader,
             stopping,
         }
@@ -56,7 +53,7 @@ impl Worker {
 
     /// The limits of a new connection from this address.
     pub(crate) fn connection_limits(&self, remote: Option<SocketAddr>) -> ConnectionLimits {
-        self.long_reads.connection_limits(remote, &self.unfinished)
+        self.long_reads.connection_limits(remote)
     }
 
     /// Waits until the member stops.

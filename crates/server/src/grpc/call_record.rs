@@ -16,8 +16,8 @@ use tonic::{Code, Status};
 use super::reply::PREFIX_BYTES;
 use super::status;
 use crate::audit::{AuditLog, AuditedCall, CallResult};
+use crate::connection_limits::ConnectionLimits;
 use crate::engine::Engine;
-use crate::long_reads::ConnectionLimits;
 use crate::spans::OpenSpan;
 
 /// Notes a call when it ends. If it is dropped, its client has cancelled the call.

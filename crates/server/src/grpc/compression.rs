@@ -49,7 +49,8 @@ impl Uncompressed {
                 Err(end) => return end,
             }
         }
-        let mut left = (&prefix[1..]).get_u32() as usize;
+        let whole = (&prefix[1..]).get_u32() as usize;
+        let mut left = whole;
         if left == 0 {
             return Some(Frame::data(prefix.freeze().into()));
         }
@@ -69,12 +70,21 @@ impl Uncompressed {
         // A message has less than 2 GiB, and gzip adds little.
         let len = (message.len() - PREFIX_BYTES) as u32;
         message[1..PREFIX_BYTES].copy_from_slice(&len.to_be_bytes());
-        Some(Frame::data(Bytes::from(message).into()))
+        if let Some(unsent) = &self.rest.unsent {
+            // What was saved counts as sent, or the client would seem to be slow.
+            unsent.note_sent(whole.saturating_sub(message.len()));
+        }
+        Some(Frame::data(Pieces::part_of(
+            self.rest.unsent.as_ref(),
+            message.into(),
+        )))
     }
 
     /// Takes at most `bytes_max` of the next bytes. If there are no more, the error has the trailers.
     async fn take(&mut self, bytes_max: usize) -> Result<Bytes, Option<Frame<Pieces>>> {
         while !self.rest.has_remaining() {
+            // The body may wait for the room of the previous frame.
+            self.rest = Pieces::default();
             let Ok(frame) = self.body.frame().await.ok_or(None)?;
             self.rest = frame.into_data().map_err(Some)?;
         }

@@ -30,9 +30,11 @@ use tonic::Status;
 use super::dispatch::Call;
 use super::in_process::{InProcessClient, ResponseMessages};
 use super::leader_check::LeaderCheck;
+use super::paced::paced;
 use super::reply::{self, ReplyBody};
 use super::status;
 use crate::engine::Engine;
+use crate::unsent::Room;
 
 type Outcome<T> = Result<T, service::Error<Status>>;
 
@@ -83,7 +85,10 @@ pub(super) async fn resign(
 /// reports an error of the inner calls.
 pub(super) fn observe(calls: InnerCalls, request: &LeaderRequest) -> Response<ReplyBody> {
     let Call {
-        worker, options, ..
+        worker,
+        options,
+        limits,
+        ..
     } = calls.outer_call.clone();
     let observer = LeaderObserver::new(calls, &request.name);
     let (engine, has_leader) = (worker.engine.clone(), options.has_leader);
@@ -99,6 +104,11 @@ pub(super) fn observe(calls: InnerCalls, request: &LeaderRequest) -> Response<Re
             Ok(Some((leader.into(), (observer, check))))
         }
     });
+    let leaders = paced(
+        Box::pin(leaders),
+        limits.unsent_of_others.clone(),
+        Room::Little,
+    );
     reply::stream(leaders, worker.stopped())
 }
 

@@ -34,8 +34,9 @@ use super::{
     range_stream, snapshot, status, watch,
 };
 use crate::audit::{Audited, AuditedCall};
-use crate::long_reads::{ConnectionLimits, SHORT_READ_BYTES};
-use crate::unsent::COUNTED_BYTES_MIN;
+use crate::connection_limits::ConnectionLimits;
+use crate::long_reads::SHORT_READ_BYTES;
+use crate::unsent::{Room, SMALL_BYTES_MAX};
 use crate::worker::Worker;
 
 /// Answers a gRPC call from the network. `common_name` is that of the client's certificate, if
@@ -124,8 +125,11 @@ fn finish(call: &Call, record: CallRecord, answered: Answered) -> Response<Reply
                         .time_left()
                         .map(|left| Box::pin(tokio::time::sleep(left)));
                 }
-                ReplyBody::Message { pieces, .. } => {
+                ReplyBody::Message { pieces, unsent, .. } => {
                     let bytes: usize = pieces.iter().map(Bytes::len).sum();
+                    if unsent.is_none() {
+                        *unsent = call.limits.unsent_of_others.add(bytes);
+                    }
                     let bytes = bytes.saturating_sub(PREFIX_BYTES);
                     record.count_sent(1, bytes);
                     record.end_with(pieces, took);
@@ -222,7 +226,11 @@ impl Call {
     /// Responds with an encoded message, which counts as unsent until the client has read it.
     pub(super) fn encoded(&self, pieces: VecDeque<Bytes>) -> Response<ReplyBody> {
         let bytes = pieces.iter().map(Bytes::len).sum();
-        reply::encoded_message(pieces, self.limits.unsent.add(bytes))
+        let unsent = match bytes {
+            ..SMALL_BYTES_MAX => &self.limits.unsent_of_others,
+            _ => &self.limits.unsent,
+        };
+        reply::encoded_message(pieces, unsent.add(bytes))
     }
 
     /// Reads from the key space. A short read runs immediately, before the future is polled, and a
@@ -231,17 +239,29 @@ impl Call {
         &self,
         read: impl Fn(&mut Reader) -> R + Send + Sync + 'static,
     ) -> impl Future<Output = Result<R, Status>> + Send {
-        let short = WorkLimit::of(match self.limits.unsent.has_room() {
-            true => SHORT_READ_BYTES,
-            // Its response does not count as unsent, so it needs no room.
-            false => COUNTED_BYTES_MIN as u64,
-        });
+        let short = WorkLimit::of(self.short_read_bytes());
         match self.worker.read(|reader| reader.within(short, &read)) {
             Some(found) => Either::Left(ready(Ok(found))),
             None => {
                 let read = self.worker.long_reads.read(&self.limits, read);
                 Either::Right(read.map_err(Status::from).boxed())
             }
+        }
+    }
+
+    /// Limit of the effort of a read that does not wait for room.
+    fn short_read_bytes(&self) -> u64 {
+        /// Enough for one of the largest values.
+        const LITTLE_BYTES: u64 = 2 << 20;
+        let unsent = &self.limits.unsent;
+        if !self.limits.unsent_of_others.has_room(Room::Little) {
+            0
+        } else if unsent.has_room(Room::Much) {
+            SHORT_READ_BYTES
+        } else if unsent.has_room(Room::Little) {
+            LITTLE_BYTES
+        } else {
+            SMALL_BYTES_MAX as u64
         }
     }
 
@@ -261,7 +281,13 @@ impl Call {
         // Also boxed, so that its code is not compiled for each method again.
         let message = self.message(body).boxed();
         Box::pin(async move {
-            let request = self.decode(message.await?, Q::decode)?;
+            let message = message.await?;
+            self.limits
+                .unsent_of_others
+                .room(Room::Little)
+                .boxed()
+                .await;
+            let request = self.decode(message, Q::decode)?;
             reply::message(&serve(self, request).await?)
         })
     }

@@ -18,10 +18,10 @@ use tonic::Status;
 use super::dispatch::{self, Call};
 use super::reply::{self, PREFIX_BYTES, ReplyBody};
 use super::request_body::{FramedMessages, RequestBody};
+use crate::connection_limits::ConnectionLimits;
 use crate::engine::Engine;
-use crate::long_reads::ConnectionLimits;
 use crate::unfinished::UnfinishedOfConnection;
-use crate::unsent::UnsentResponse;
+use crate::unsent::{Room, UnsentResponse};
 use crate::worker::Worker;
 
 /// Makes calls for one HTTP connection.
@@ -126,23 +126,15 @@ impl InProcessClient {
         self.worker.engine.limits.message_bytes_max()
     }
 
-    /// Returns the body of a response to a read, which counts as unsent until the client has read
-    /// it.
-    pub(crate) fn counted(&self, body: impl Into<Bytes>) -> Bytes {
-        let body = body.into();
-        match self.limits.unsent.add(body.len()) {
-            Some(unsent) => Bytes::from_owner(CountedBody {
-                body,
-                _unsent: unsent,
-            }),
-            None => body,
-        }
+    /// Counts a response of `bytes` as unsent, until the returned value is dropped.
+    pub(crate) fn count_unsent(&self, bytes: usize) -> Option<Arc<UnsentResponse>> {
+        self.limits.unsent.add(bytes)
     }
 
     /// Waits until the client has read enough of earlier responses. Large reads do so by
     /// themselves.
     pub(crate) async fn room(&self) {
-        self.limits.unsent.room().await;
+        self.limits.unsent.room(Room::Much).await;
     }
 
     /// The type of the future is hidden, because some methods make calls themselves.
@@ -163,18 +155,6 @@ impl InProcessClient {
             body,
             self.is_tentative,
         ))
-    }
-}
-
-/// A response that is not sent yet.
-struct CountedBody {
-    body: Bytes,
-    _unsent: UnsentResponse,
-}
-
-impl AsRef<[u8]> for CountedBody {
-    fn as_ref(&self) -> &[u8] {
-        &self.body
     }
 }
 

@@ -2,8 +2,11 @@
 
 use std::collections::VecDeque;
 use std::io::IoSlice;
+use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
+
+use crate::unsent::UnsentResponse;
 
 /// Bytes in several buffers. A single buffer needs no further allocation.
 #[derive(Debug, Default)]
@@ -14,9 +17,19 @@ pub(crate) struct Pieces {
     remaining: usize,
     /// The number of gRPC messages, for the metrics.
     pub(crate) messages: usize,
+    /// The response that the bytes belong to. hyper may keep them long after it has dropped the body.
+    pub(crate) unsent: Option<Arc<UnsentResponse>>,
 }
 
 impl Pieces {
+    /// One buffer that is a part of this response.
+    pub(crate) fn part_of(unsent: Option<&Arc<UnsentResponse>>, piece: Bytes) -> Pieces {
+        Pieces {
+            unsent: unsent.cloned(),
+            ..piece.into()
+        }
+    }
+
     /// Appends a buffer.
     pub(crate) fn push(&mut self, piece: Bytes) {
         self.remaining += piece.len();
@@ -46,6 +59,7 @@ impl From<Bytes> for Pieces {
             first: piece,
             rest: VecDeque::new(),
             messages: 1,
+            unsent: None,
         }
     }
 }
@@ -70,6 +84,9 @@ impl Buf for Pieces {
     }
 
     fn advance(&mut self, mut count: usize) {
+        if let Some(unsent) = &self.unsent {
+            unsent.note_sent(count);
+        }
         self.remaining -= count;
         while count >= self.first.len() && count > 0 {
             count -= self.first.len();

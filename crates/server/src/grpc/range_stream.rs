@@ -17,11 +17,12 @@ use tonic::Status;
 use super::authorize::ReadRight;
 use super::dispatch::Call;
 use super::kv::note_range;
+use super::paced::paced;
 use super::pieces::Pieces;
 use super::range_reply::RangeReply;
 use super::reply::{self, MESSAGE_BYTES_MAX, PREFIX_BYTES, ReplyBody};
 use super::status;
-use crate::unsent::UnsentResponse;
+use crate::unsent::{Room, UnsentResponse};
 use crate::worker::Worker;
 
 const FIRST_ROWS: usize = 10;
@@ -54,6 +55,7 @@ pub(super) async fn range_stream(
         ended: false,
         request,
     };
+    let rows = paced(rows, call.limits.unsent.clone(), Room::Much);
     Ok(reply::stream(rows, stopped))
 }
 
@@ -118,7 +120,7 @@ async fn sorted(
     messages.push_back(last.and_then(wrap));
     let bytes = messages.iter().flatten().map(Bytes::len).sum();
     let ready = EncodedMessages {
-        _unsent: call.limits.unsent.add(bytes),
+        unsent: call.limits.unsent.add(bytes),
         messages,
     };
     Ok(reply::stream(ready, call.worker.stopped()))
@@ -127,7 +129,7 @@ async fn sorted(
 /// A stream of messages that are already encoded.
 struct EncodedMessages {
     messages: VecDeque<Result<Bytes, Status>>,
-    _unsent: Option<UnsentResponse>,
+    unsent: Option<Arc<UnsentResponse>>,
 }
 
 impl Stream for EncodedMessages {
@@ -135,7 +137,8 @@ impl Stream for EncodedMessages {
 
     fn poll_next(mut self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let message = self.messages.pop_front();
-        Poll::Ready(message.map(|message| message.map(Pieces::from)))
+        let part = |message| Pieces::part_of(self.unsent.as_ref(), message);
+        Poll::Ready(message.map(|message| message.map(part)))
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -43,8 +44,8 @@ pub(crate) enum ReplyBody {
     Message {
         pieces: VecDeque<Bytes>,
         ended: bool,
-        /// Counts the message as unsent until the body is dropped.
-        _unsent: Option<UnsentResponse>,
+        /// Counts the message until all of it is sent.
+        unsent: Option<Arc<UnsentResponse>>,
     },
     /// A stream of messages.
     Stream {
@@ -69,11 +70,11 @@ pub(crate) enum ReplyBody {
 pub(crate) type BodyParts = Pin<Box<dyn Stream<Item = Bytes> + Send>>;
 
 impl ReplyBody {
-    fn message(pieces: VecDeque<Bytes>, unsent: Option<UnsentResponse>) -> ReplyBody {
+    fn message(pieces: VecDeque<Bytes>, unsent: Option<Arc<UnsentResponse>>) -> ReplyBody {
         ReplyBody::Message {
             pieces,
             ended: false,
-            _unsent: unsent,
+            unsent,
         }
     }
 
@@ -95,15 +96,17 @@ impl Body for ReplyBody {
             ReplyBody::Message { ended: true, .. } | ReplyBody::Stream { ended: true, .. } => {
                 Poll::Ready(None)
             }
-            ReplyBody::Message { pieces, ended, .. } => {
-                Poll::Ready(Some(Ok(match pieces.pop_front() {
-                    Some(piece) => Frame::data(piece.into()),
-                    None => {
-                        *ended = true;
-                        Frame::trailers(ok_trailers())
-                    }
-                })))
-            }
+            ReplyBody::Message {
+                pieces,
+                ended,
+                unsent,
+            } => Poll::Ready(Some(Ok(match pieces.pop_front() {
+                Some(piece) => Frame::data(Pieces::part_of(unsent.as_ref(), piece)),
+                None => {
+                    *ended = true;
+                    Frame::trailers(ok_trailers())
+                }
+            }))),
             ReplyBody::Stream {
                 source,
                 ended,
@@ -224,7 +227,7 @@ fn framed_message(frame: Bytes) -> Response<ReplyBody> {
 /// Responds with one message that is already encoded with its prefix.
 pub(crate) fn encoded_message(
     pieces: VecDeque<Bytes>,
-    unsent: Option<UnsentResponse>,
+    unsent: Option<Arc<UnsentResponse>>,
 ) -> Response<ReplyBody> {
     grpc_response(ReplyBody::message(pieces, unsent))
 }

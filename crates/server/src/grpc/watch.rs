@@ -29,11 +29,13 @@ use super::credentials::CallCredentials;
 use super::dispatch::Call;
 use super::leader_check::LeaderCheck;
 use super::messages::Messages;
+use super::paced::paced;
 use super::pieces::Pieces;
 use super::reply::{self, MESSAGE_BYTES_MAX, PREFIX_BYTES, ReplyBody};
 use super::request_body::RequestBody;
 use super::status;
 use crate::audit::{AuditedCall, CallResult};
+use crate::unsent::Room;
 use crate::worker::Worker;
 
 /// Size up to which messages are sent together.
@@ -68,6 +70,7 @@ pub(super) async fn watch(call: Call, body: RequestBody) -> Result<Response<Repl
         judged_at: worker.engine.cluster.auth_version(),
         worker,
     };
+    let watch = paced(watch, limits.unsent_of_others.clone(), Room::Little);
     Ok(reply::stream(watch, stopped))
 }
 

@@ -92,8 +92,9 @@ impl GatewayCall {
             .client
             .unary_encoded(self.rpc, &self.metadata.headers, request);
         let response = within(self.metadata.timeout, response).await?;
+        let _while_converted = self.client.count_unsent(response.len());
         let text = convert(self.method.response, response).await?;
-        let body = Full::new(self.client.counted(text));
+        let body = Full::from(text);
         Ok(answered(json(StatusCode::OK, ReplyBody::Page(body))))
     }
 

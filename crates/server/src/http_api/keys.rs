@@ -40,7 +40,7 @@ pub(super) async fn v2(
         Ok(request) => {
             let calls = KeyCalls::new(client, request.headers()).await;
             let response = ferrod_keys::v2::answer(&calls, statistics, request).await;
-            response.map(|body| calls.reply_body(body))
+            response.map(reply_body)
         }
         Err(refusal) => *refusal,
     }
@@ -56,9 +56,16 @@ pub(super) async fn kv(
         Ok(request) => {
             let calls = KeyCalls::new(client, request.headers()).await;
             let response = ferrod_keys::kv::answer(&calls, request).await;
-            response.map(|body| calls.reply_body(body))
+            response.map(reply_body)
         }
         Err(refusal) => *refusal,
+    }
+}
+
+fn reply_body(body: HttpBody) -> ReplyBody {
+    match body {
+        HttpBody::Full(bytes) => ReplyBody::Page(Full::new(bytes)),
+        HttpBody::Parts(parts) => ReplyBody::Parts(parts),
     }
 }
 
@@ -76,14 +83,6 @@ impl KeyCalls {
         KeyCalls {
             client,
             headers: headers.map(Arc::new),
-        }
-    }
-
-    /// A whole body counts as unsent until the client has read it. Parts are made as it reads them.
-    fn reply_body(&self, body: HttpBody) -> ReplyBody {
-        match body {
-            HttpBody::Full(bytes) => ReplyBody::Page(Full::new(self.client.counted(bytes))),
-            HttpBody::Parts(parts) => ReplyBody::Parts(parts),
         }
     }
 

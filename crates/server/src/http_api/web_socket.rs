@@ -148,7 +148,7 @@ async fn serve(client: InProcessClient, uri: Uri, token: Option<HeaderValue>, up
     }
     tokio::select! {
         () = receive(source, &begun, parts) => {}
-        () = async { send(gateway::answer(client, request).await, sink).await } => {}
+        () = async { send(&client, gateway::answer(client.clone(), request).await, sink).await } => {}
     }
 }
 
@@ -168,7 +168,11 @@ async fn receive(
 }
 
 /// Sends each line of a response as a message, and closes the connection.
-async fn send(response: Response<ReplyBody>, mut sink: SplitSink<WebSocket, Message>) {
+async fn send(
+    client: &InProcessClient,
+    response: Response<ReplyBody>,
+    mut sink: SplitSink<WebSocket, Message>,
+) {
     let mut body = response.into_body();
     // Each part of the body is a whole line.
     while let Some(Ok(frame)) = body.frame().await {
@@ -179,10 +183,14 @@ async fn send(response: Response<ReplyBody>, mut sink: SplitSink<WebSocket, Mess
         if text.ends_with(b"\n") {
             text.truncate(text.len() - 1);
         }
+        let (len, unsent) = (text.len(), client.count_unsent(text.len()));
         // JSON is always UTF-8.
         let text = Utf8Bytes::try_from(text).unwrap_or_default();
         if sink.send(Message::Text(text)).await.is_err() {
             return;
+        }
+        if let Some(unsent) = unsent {
+            unsent.note_sent(len);
         }
     }
     let _gone = sink.close().await;

@@ -20,14 +20,17 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::server::conn::auto;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
+use super::counted_page::counted;
+use crate::connection_limits::ConnectionLimits;
 use crate::grpc::dispatch;
 use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
 use crate::http_api::web_socket::{self, SessionSlot};
 use crate::http_api::{self, ByDefault, Interfaces, Origins};
-use crate::long_reads::ConnectionLimits;
 use crate::probe::MemberProbe;
+use crate::unsent::Room;
 use crate::worker::Worker;
 
 /// HTTP/2 flow-control window of a connection. Uploads and large values need a large one.
@@ -239,13 +242,13 @@ impl ConnectionServer {
             connection: std::pin::pin!(connection),
             buffer: buffer.clone(),
         };
-        if runs_until(&mut connection, &mut stop).await {
+        if runs_until(&mut connection, &client.limits, &mut stop).await {
             connection.connection.as_mut().graceful_shutdown();
             // A client may never finish its request, or not read the response.
             let _cut_off = tokio::time::timeout(self.grace, connection).await;
         } else if let Some(connection) = client.session.take() {
             let mut session = FlushingConnection { connection, buffer };
-            if runs_until(&mut session, &mut stop).await {
+            if runs_until(&mut session, &client.limits, &mut stop).await {
                 // The call ends by itself, but the client may not read the end.
                 let _cut_off = tokio::time::timeout(self.grace, session).await;
             }
@@ -269,8 +272,13 @@ impl ConnectionServer {
         request: Request<Incoming>,
     ) -> impl Future<Output = Response<ReplyBody>> + Send + use<> {
         if !is_grpc(&request) {
-            let request = request.map(DrainedBody::from);
-            return Either::Right(self.answer_page(worker, client, request).boxed());
+            let (request, limits) = (request.map(DrainedBody::from), client.limits.clone());
+            let page = async move {
+                limits.unsent.room(Room::Little).await;
+                let response = self.answer_page(worker, client, request).await;
+                response.map(|body| counted(body, &limits))
+            };
+            return Either::Right(page.boxed());
         }
         match self.kind {
             ListenerKind::Clients | ListenerKind::ClientCalls => {
@@ -352,12 +360,17 @@ impl ConnectionServer {
 /// Waits for the end of a connection. Returns true if the member stops first.
 async fn runs_until(
     connection: &mut (impl Future<Output = ConnectionEnd> + Unpin),
+    limits: &Arc<ConnectionLimits>,
     stop: &mut watch::Receiver<bool>,
 ) -> bool {
+    // A task of its own is not polled with each request. It is aborted with the set.
+    let (mut stalled, limits) = (JoinSet::new(), limits.clone());
+    stalled.spawn(async move { limits.stalled().await }.boxed());
     let end = tokio::select! {
         biased;
         // After an error, the connection is closed.
         end = connection => end,
+        _ = stalled.join_next() => return false,
         _ = stop.wait_for(|stop| *stop) => return true,
     };
     if end == ConnectionEnd::TooManyPings {

@@ -1,0 +1,96 @@
+//! What one connection, and what all of them together, may take of a member's memory and time.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use tokio::sync::Semaphore;
+
+use crate::long_reads::ReadPermits;
+use crate::unfinished::{UnfinishedOfConnection, UnfinishedRequests};
+use crate::unsent::{UnsentOfMember, UnsentResponses};
+
+/// Limit of the comparisons and operations in the long transactions of one connection. Each needs
+/// some hundred bytes when it is decoded, and may have had two in the request.
+pub(crate) const TXN_ELEMENTS_MAX: u32 = 1 << 17;
+
+/// The limits that all connections share.
+pub(crate) struct MemberLimits {
+    unfinished: Arc<UnfinishedRequests>,
+    unsent: Arc<UnsentOfMember>,
+    unsent_of_writes: Arc<UnsentOfMember>,
+    unsent_of_others: Arc<UnsentOfMember>,
+    txn_elements: Arc<Semaphore>,
+}
+
+/// The limits of one connection, and the address of its client.
+pub(crate) struct ConnectionLimits {
+    /// The address of the client; `None` for a unix socket.
+    pub(crate) remote: Option<SocketAddr>,
+    pub(crate) long_reads: ReadPermits,
+    /// The permit to hash or compare a password.
+    pub(crate) passwords: Arc<Semaphore>,
+    /// The requests that have not arrived completely.
+    pub(crate) unfinished: Arc<UnfinishedOfConnection>,
+    /// The large responses to reads, and the HTTP pages, that the client has not read yet.
+    pub(crate) unsent: Arc<UnsentResponses>,
+    /// The same for responses to writes.
+    pub(crate) unsent_of_writes: Arc<UnsentResponses>,
+    /// The same for events and all other responses.
+    pub(crate) unsent_of_others: Arc<UnsentResponses>,
+    /// A permit for each element of a long transaction: of this connection, and of the member.
+    pub(crate) txn_elements: [Arc<Semaphore>; 2],
+    /// Whether the connection sends a backup, and must let others run in between.
+    pub(crate) sends_backup: Arc<AtomicBool>,
+}
+
+impl MemberLimits {
+    /// For a member with so many runtimes.
+    pub(crate) fn new(runtimes: usize) -> MemberLimits {
+        let memory = ferrod_env::process::memory_limit();
+        MemberLimits {
+            unfinished: Arc::new(UnfinishedRequests::new(runtimes, memory)),
+            unsent: Arc::default(),
+            unsent_of_writes: Arc::default(),
+            unsent_of_others: Arc::default(),
+            // Two connections that do not read their responses leave room for the others.
+            txn_elements: Arc::new(Semaphore::new(3 * TXN_ELEMENTS_MAX as usize)),
+        }
+    }
+}
+
+impl ConnectionLimits {
+    pub(crate) fn new(
+        remote: Option<SocketAddr>,
+        long_reads_max: usize,
+        member: &MemberLimits,
+    ) -> ConnectionLimits {
+        let txn_elements = Arc::new(Semaphore::new(TXN_ELEMENTS_MAX as usize));
+        ConnectionLimits {
+            remote,
+            long_reads: ReadPermits::new(long_reads_max),
+            passwords: Arc::new(Semaphore::new(1)),
+            unfinished: Arc::new(UnfinishedOfConnection::new(member.unfinished.clone())),
+            unsent: UnsentResponses::new(&member.unsent),
+            unsent_of_writes: UnsentResponses::new(&member.unsent_of_writes),
+            unsent_of_others: UnsentResponses::new(&member.unsent_of_others),
+            txn_elements: [txn_elements, member.txn_elements.clone()],
+            sends_backup: Arc::default(),
+        }
+    }
+
+    /// Waits until the connection must be closed, because its client hardly reads.
+    pub(crate) async fn stalled(&self) {
+        let bytes = tokio::select! {
+            biased;
+            bytes = self.unsent.stalled() => bytes,
+            bytes = self.unsent_of_writes.stalled() => bytes,
+            bytes = self.unsent_of_others.stalled() => bytes,
+        };
+        tracing::warn!(
+            "remote-addr" = self.remote.map(|address| address.to_string()),
+            "unread-bytes" = bytes,
+            "closing a connection whose client does not read its responses; others need the memory"
+        );
+    }
+}

@@ -1,0 +1,51 @@
+use futures_util::FutureExt;
+use tokio::time::timeout;
+
+use super::*;
+
+fn connections<const COUNT: usize>() -> [Arc<UnsentResponses>; COUNT] {
+    let member = Arc::default();
+    std::array::from_fn(|_| UnsentResponses::new(&member))
+}
+
+#[test]
+fn a_client_that_does_not_read_gets_no_further_responses() {
+    let [unsent] = connections();
+    assert!(unsent.add(100).is_none());
+    let first = unsent.add(BYTES_MAX / 2);
+    assert!(unsent.room(Room::Much).now_or_never().is_some());
+    let second = unsent.add(BYTES_MAX);
+    let mut room = Box::pin(unsent.room(Room::Little));
+    assert!((&mut room).now_or_never().is_none());
+    drop(first);
+    assert!((&mut room).now_or_never().is_none());
+    drop(second);
+    assert!((&mut room).now_or_never().is_some());
+}
+
+#[test]
+fn it_takes_three_connections_to_hold_up_others() {
+    let [a, b, c, other] = connections();
+    let _huge = [a.add(10 * BYTES_MAX), b.add(10 * BYTES_MAX)];
+    assert!(other.has_room(Room::Much));
+    let third = c.add(IDLE_BYTES_MAX);
+    assert!(other.has_room(Room::Little) && !c.has_room(Room::Little));
+    let mut room = Box::pin(other.room(Room::Much));
+    assert!((&mut room).now_or_never().is_none());
+    drop(third);
+    assert!((&mut room).now_or_never().is_some());
+}
+
+#[tokio::test]
+async fn only_connections_that_hardly_read_make_room() {
+    let [reading, stalled, third, idle] = connections();
+    let [with_room] = connections();
+    let _unread = [&stalled, &third, &with_room].map(|unsent| unsent.add(BYTES_MAX));
+    let response = reading.add(BYTES_MAX).unwrap();
+    let stays = |unsent| {
+        timeout(PATIENCE * 5 / 4, UnsentResponses::stalled(unsent)).map(|end| end.is_err())
+    };
+    let read = async { response.note_sent(BYTES_MAX / PARTS) };
+    let ends = tokio::join!(biased; stays(&reading), stays(&idle), stays(&with_room), stalled.stalled(), read);
+    assert_eq!(ends, (true, true, true, BYTES_MAX, ()));
+}
