@@ -15,6 +15,7 @@ pub(crate) mod in_process;
 mod kv;
 mod leader_check;
 mod lease;
+mod long_txn;
 mod maintenance;
 mod messages;
 mod paced;

@@ -30,7 +30,7 @@ use super::messages::{Encoding, Messages, undecodable};
 use super::reply::{self, PREFIX_BYTES, ReplyBody};
 use super::request_body::RequestBody;
 use super::{
-    auth, cluster, compression, concurrency, downgrade, health, kv, lease, maintenance,
+    auth, cluster, compression, concurrency, downgrade, health, kv, lease, long_txn, maintenance,
     range_stream, snapshot, status, watch,
 };
 use crate::audit::{Audited, AuditedCall};
@@ -382,7 +382,13 @@ async fn route(call: &Call, body: RequestBody) -> Answered {
             Box::pin(kv::delete_range(call, request)).await
         }
         Rpc::Txn => {
-            let request = call.decode(call.message(body).await?, decode_txn)?;
+            let request = {
+                let message = call.message(body).await?;
+                if let Some(elements) = long_txn::elements(&message) {
+                    return answer_long_txn(call, message, elements).await;
+                }
+                call.decode(message, decode_txn)?
+            };
             kv::txn(call, request).await
         }
         Rpc::Compact => call.unary(body, kv::compact).await,
@@ -442,6 +448,14 @@ async fn route(call: &Call, body: RequestBody) -> Answered {
             Ok(concurrency::observe(calls, &call.read(body).await?))
         }
     }
+}
+
+/// Boxed, so that it takes no space in the futures of other calls.
+fn answer_long_txn(call: &Call, message: Bytes, elements: usize) -> BoxFuture<'_, Answered> {
+    Box::pin(async move {
+        let _permits = long_txn::admit(call, elements).await?;
+        kv::txn(call, call.decode(message, decode_txn)?).await
+    })
 }
 
 /// The known services. For others, the error names the service instead of the method.
