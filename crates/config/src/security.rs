@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use ferrod_logging::{DeferredEvent, Level};
 
 use crate::options::{Options, TlsOptions};
-use crate::{Config, MemberUrl, StartError};
+use crate::{Config, MemberUrl, StartError, unused_tls};
 
 /// TLS settings.
 #[derive(Debug, Clone)]
@@ -65,7 +65,8 @@ pub struct Certificates {
 /// Checks that etcd does only while it starts.
 pub(crate) fn check(options: &Options) -> Result<(), StartError> {
     check_peers(options)?;
-    check_clients(options)
+    check_clients(options)?;
+    unused_tls::check_restrictions(options)
 }
 
 fn refuse(text: String) -> Result<(), StartError> {
