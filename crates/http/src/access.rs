@@ -55,7 +55,7 @@ impl Access {
             Some(origins) => request
                 .headers()
                 .get(ORIGIN)
-                .filter(|origin| origins.iter().any(|allowed| allowed.as_str() == **origin))
+                .filter(|origin| origins.iter().any(|allowed| is_origin(allowed, origin)))
                 .cloned(),
         })
     }
@@ -80,6 +80,20 @@ impl CorsHeaders {
             HeaderValue::from_static("accept, content-type, authorization"),
         );
     }
+}
+
+/// Whether a URL of `--cors` is this origin. The flag needs a port, and browsers leave out the usual one.
+#[must_use]
+pub fn is_origin(url: &str, origin: &HeaderValue) -> bool {
+    let usual_port = if url.starts_with("https:") {
+        ":443"
+    } else {
+        ":80"
+    };
+    url == origin
+        || url
+            .strip_suffix(usual_port)
+            .is_some_and(|url| url == origin)
 }
 
 /// The host name in a request, without the port.

@@ -50,7 +50,7 @@ mod profile;
 mod query;
 mod vars;
 
-pub use access::{Access, CorsHeaders};
+pub use access::{Access, CorsHeaders, is_origin};
 pub use client_connections::{ClientConnections, is_grpc};
 pub use drained_body::DrainedBody;
 pub use eager::Eager;

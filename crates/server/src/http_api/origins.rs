@@ -4,6 +4,7 @@
 //! such a request must be refused before it is carried out. Programs other than browsers send no
 //! origin, and are not concerned.
 
+use ferrod_http::is_origin;
 use ferrod_http::reply::{Reply, text};
 use http::header::{HOST, ORIGIN};
 use http::{HeaderValue, Request, StatusCode};
@@ -40,7 +41,8 @@ impl Origins {
     /// The response to a request from a page that is not allowed.
     pub(crate) fn refuse<B>(&self, by_default: ByDefault, request: &Request<B>) -> Option<Reply> {
         let origin = request.headers().get(ORIGIN);
-        let names_it = |named: &String| named == "*" || origin.is_some_and(|it| it == named);
+        let names_it =
+            |named: &String| named == "*" || origin.is_some_and(|it| is_origin(named, it));
         let is_allowed = match self.named[..] {
             [] => by_default == ByDefault::All,
             _ => self.named.iter().any(names_it),
