@@ -8,6 +8,7 @@ mod basic_auth;
 mod body;
 mod gateway;
 mod keys;
+mod member_routes;
 mod origins;
 pub(crate) mod web_socket;
 

@@ -21,7 +21,7 @@ use http_body_util::Full;
 use prost::Message;
 use tonic::Status;
 
-use super::{basic_auth, body};
+use super::{basic_auth, body, member_routes};
 use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
 
@@ -34,13 +34,20 @@ pub(super) async fn v2(
     let Some(statistics) = &engine.v2 else {
         return reply::page(ferrod_http::reply::not_found());
     };
-    // In a form, a byte may need three characters.
-    let bytes_max = 3 * engine.limits.message_bytes_max();
+    let is_for_members = member_routes::contain(request.uri().path());
+    let bytes_max = match is_for_members {
+        true => member_routes::BODY_BYTES_MAX,
+        // In a form, a byte may need three characters.
+        false => 3 * engine.limits.message_bytes_max(),
+    };
     match body::read(&client, request, bytes_max).await {
         Ok(request) => {
             let calls = KeyCalls::new(client, request.headers()).await;
             let response = ferrod_keys::v2::answer(&calls, statistics, request).await;
-            response.map(reply_body)
+            match is_for_members {
+                true => member_routes::with_short_message(response).map(reply_body),
+                false => response.map(reply_body),
+            }
         }
         Err(refusal) => *refusal,
     }
