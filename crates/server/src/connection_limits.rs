@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::long_reads::ReadPermits;
 use crate::unfinished::{UnfinishedOfConnection, UnfinishedRequests};
@@ -14,6 +14,9 @@ use crate::unsent::{UnsentOfMember, UnsentResponses};
 /// some hundred bytes when it is decoded, and may have had two in the request.
 pub(crate) const TXN_ELEMENTS_MAX: u32 = 1 << 17;
 
+/// Limit of the HTTP requests that collect lists of keys at the same time.
+const LISTINGS_MAX: usize = 8;
+
 /// The limits that all connections share.
 pub(crate) struct MemberLimits {
     unfinished: Arc<UnfinishedRequests>,
@@ -21,6 +24,7 @@ pub(crate) struct MemberLimits {
     unsent_of_writes: Arc<UnsentOfMember>,
     unsent_of_others: Arc<UnsentOfMember>,
     txn_elements: Arc<Semaphore>,
+    listings: Arc<Semaphore>,
 }
 
 /// The limits of one connection, and the address of its client.
@@ -38,10 +42,32 @@ pub(crate) struct ConnectionLimits {
     pub(crate) unsent_of_writes: Arc<UnsentResponses>,
     /// The same for events and all other responses.
     pub(crate) unsent_of_others: Arc<UnsentResponses>,
-    /// A permit for each element of a long transaction: of this connection, and of the member.
-    pub(crate) txn_elements: [Arc<Semaphore>; 2],
+    /// A permit for each element of a long transaction.
+    pub(crate) txn_elements: SharedPermits,
+    /// The permit to collect a list of keys for an HTTP response, which counts only when it is whole.
+    pub(crate) listings: SharedPermits,
     /// Whether the connection sends a backup, and must let others run in between.
     pub(crate) sends_backup: Arc<AtomicBool>,
+}
+
+/// Permits of the member, of which one connection gets only a part.
+pub(crate) struct SharedPermits([Arc<Semaphore>; 2]);
+
+/// Permits that are in use until this is dropped.
+pub(crate) type HeldPermits = [OwnedSemaphorePermit; 2];
+
+impl SharedPermits {
+    fn new(of_connection: usize, of_member: &Arc<Semaphore>) -> SharedPermits {
+        SharedPermits([Arc::new(Semaphore::new(of_connection)), of_member.clone()])
+    }
+
+    /// Waits for so many permits, which must be no more than a connection has.
+    pub(crate) async fn acquire(&self, count: u32) -> HeldPermits {
+        let [of_connection, of_member] = self.0.clone();
+        let own = of_connection.acquire_many_owned(count).await;
+        let shared = of_member.acquire_many_owned(count).await;
+        [own, shared].map(|permits| permits.expect("the semaphores are never closed"))
+    }
 }
 
 impl MemberLimits {
@@ -55,6 +81,7 @@ impl MemberLimits {
             unsent_of_others: Arc::default(),
             // Two connections that do not read their responses leave room for the others.
             txn_elements: Arc::new(Semaphore::new(3 * TXN_ELEMENTS_MAX as usize)),
+            listings: Arc::new(Semaphore::new(LISTINGS_MAX)),
         }
     }
 }
@@ -65,7 +92,6 @@ impl ConnectionLimits {
         long_reads_max: usize,
         member: &MemberLimits,
     ) -> ConnectionLimits {
-        let txn_elements = Arc::new(Semaphore::new(TXN_ELEMENTS_MAX as usize));
         ConnectionLimits {
             remote,
             long_reads: ReadPermits::new(long_reads_max),
@@ -74,7 +100,8 @@ impl ConnectionLimits {
             unsent: UnsentResponses::new(&member.unsent),
             unsent_of_writes: UnsentResponses::new(&member.unsent_of_writes),
             unsent_of_others: UnsentResponses::new(&member.unsent_of_others),
-            txn_elements: [txn_elements, member.txn_elements.clone()],
+            txn_elements: SharedPermits::new(TXN_ELEMENTS_MAX as usize, &member.txn_elements),
+            listings: SharedPermits::new(1, &member.listings),
             sends_backup: Arc::default(),
         }
     }

@@ -101,9 +101,10 @@ pub(crate) fn serves_monitoring(path: &str) -> bool {
 
 /// Answers a request whose path belongs to an interface.
 pub(crate) async fn answer(
-    client: InProcessClient,
+    mut client: InProcessClient,
     request: Request<DrainedBody>,
 ) -> Response<ReplyBody> {
+    let _listing = client.begin_response();
     // Boxed, because otherwise each gRPC call would need as much memory.
     match Interface::from_path(request.uri().path()) {
         Some(Interface::Gateway) => Box::pin(gateway::answer(client, request)).await,

@@ -5,7 +5,7 @@
 
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, Bytes, BytesMut};
@@ -13,12 +13,13 @@ use ferrod_metrics::Rpc;
 use http::{HeaderMap, Response};
 use http_body::Body;
 use prost::Message;
+use tokio::sync::OnceCell;
 use tonic::Status;
 
 use super::dispatch::{self, Call};
 use super::reply::{self, PREFIX_BYTES, ReplyBody};
 use super::request_body::{FramedMessages, RequestBody};
-use crate::connection_limits::ConnectionLimits;
+use crate::connection_limits::{ConnectionLimits, HeldPermits};
 use crate::engine::Engine;
 use crate::unfinished::UnfinishedOfConnection;
 use crate::unsent::{Room, UnsentResponse};
@@ -31,6 +32,7 @@ pub(crate) struct InProcessClient {
     limits: Arc<ConnectionLimits>,
     common_name: Option<Arc<str>>,
     is_tentative: bool,
+    listing: Weak<OnceCell<HeldPermits>>,
 }
 
 impl InProcessClient {
@@ -42,6 +44,7 @@ impl InProcessClient {
             limits,
             common_name: None,
             is_tentative: false,
+            listing: Weak::new(),
         }
     }
 
@@ -52,6 +55,7 @@ impl InProcessClient {
             limits: call.limits.clone(),
             common_name: call.credentials.common_name().cloned(),
             is_tentative: false,
+            listing: Weak::new(),
         }
     }
 
@@ -131,10 +135,23 @@ impl InProcessClient {
         self.limits.unsent.add(bytes)
     }
 
-    /// Waits until the client has read enough of earlier responses. Large reads do so by
-    /// themselves.
+    /// Waits until the client has read enough of earlier responses, and until this request may
+    /// collect a list. Large reads wait for room by themselves.
     pub(crate) async fn room(&self) {
         self.limits.unsent.room(Room::Much).await;
+        if let Some(listing) = self.listing.upgrade() {
+            listing
+                .get_or_init(|| self.limits.listings.acquire(1))
+                .await;
+        }
+    }
+
+    /// Lets the permit for a list last as long as the returned value. Keep that until the response is
+    /// whole.
+    pub(crate) fn begin_response(&mut self) -> Arc<OnceCell<HeldPermits>> {
+        let listing = Arc::default();
+        self.listing = Arc::downgrade(&listing);
+        listing
     }
 
     /// The type of the future is hidden, because some methods make calls themselves.

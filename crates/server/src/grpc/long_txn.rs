@@ -4,12 +4,11 @@
 use ferrod_proto::ApiError;
 use ferrod_proto::nested::TXN_DEPTH_MAX;
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
-use tokio::sync::OwnedSemaphorePermit;
 use tonic::Status;
 
 use super::dispatch::Call;
 use super::status;
-use crate::connection_limits::TXN_ELEMENTS_MAX;
+use crate::connection_limits::{HeldPermits, TXN_ELEMENTS_MAX};
 
 /// A transaction with so many elements is short. By default, one without nested ones has 384 at most.
 const SHORT_ELEMENTS_MAX: usize = 512;
@@ -25,21 +24,13 @@ pub(super) fn elements(message: &[u8]) -> Option<usize> {
 ///
 /// # Errors
 /// `too many operations in txn request`.
-pub(super) async fn admit(
-    call: &Call,
-    elements: usize,
-) -> Result<Vec<OwnedSemaphorePermit>, Status> {
+pub(super) async fn admit(call: &Call, elements: usize) -> Result<HeldPermits, Status> {
     let without_nesting = call.worker.engine.limits.txn_ops_max.saturating_mul(3);
     if elements > without_nesting.max(TXN_ELEMENTS_MAX as usize) {
         return Err(status::of(ApiError::TooManyOps));
     }
     let count = elements.min(TXN_ELEMENTS_MAX as usize) as u32;
-    let mut permits = Vec::new();
-    for semaphore in &call.limits.txn_elements {
-        let permit = semaphore.clone().acquire_many_owned(count).await;
-        permits.push(permit.map_err(|_| status::of(ApiError::Stopped))?);
-    }
-    Ok(permits)
+    Ok(call.limits.txn_elements.acquire(count).await)
 }
 
 /// Counts comparisons and operations, as far as the decoder will get.
