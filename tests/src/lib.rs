@@ -4,6 +4,7 @@
 //! test ferrod and the real etcd. `cargo xtask` starts the programs `e2e`, `sim` and `bench`. Tests
 //! that need only ferrod also run as ordinary tests of this crate.
 
+pub mod amplification;
 pub mod answers;
 pub mod authorization;
 pub mod backups;
@@ -28,6 +29,7 @@ pub mod failover;
 pub mod from_etcd;
 pub mod gateway;
 pub mod harness;
+mod http2;
 pub mod interop;
 pub mod judges;
 pub mod kubernetes;
@@ -42,14 +44,17 @@ pub mod not_judged;
 pub mod operation;
 pub mod pages;
 pub mod pods;
+pub mod protection;
 pub mod proxies;
 pub mod released;
 pub mod script;
 pub mod sim;
+pub mod slow_requests;
 pub mod starting;
 pub mod stopping;
 pub mod three_members;
 pub mod tls;
+pub mod transport;
 pub mod unix_sockets;
 pub mod upgrade;
 pub mod upkeep;

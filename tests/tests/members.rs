@@ -266,6 +266,81 @@ fn hostile_json_requests_disturb_no_others() {
     gateway::hostile_requests(FERROD.as_ref()).unwrap();
 }
 
+/// covers: S-12
+#[test]
+fn flags_close_every_way_to_the_keys() {
+    ferrod_tests::protection::http_flags(FERROD.as_ref()).unwrap();
+    ferrod_tests::protection::no_flag_is_forgotten(FERROD.as_ref()).unwrap();
+}
+
+/// covers: S-01, S-02
+#[test]
+fn flags_for_tls_have_their_effect_on_every_port() {
+    ferrod_tests::protection::tls_flags(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn a_restriction_without_effect_is_refused() {
+    ferrod_tests::protection::restrictions_without_effect(FERROD.as_ref()).unwrap();
+}
+
+/// covers: P-A-05
+#[test]
+fn a_common_name_neither_helps_nor_hinders_over_http() {
+    ferrod_tests::protection::common_names_give_no_rights(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn timeouts_of_clients_end_their_calls() {
+    ferrod_tests::transport::timeouts(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn compressed_calls_get_compressed_responses() {
+    ferrod_tests::transport::compression(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn an_early_answer_resets_no_request() {
+    ferrod_tests::transport::early_answers(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn requests_may_be_as_lax_as_for_go() {
+    ferrod_tests::transport::lax_requests(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn slow_requests_are_named_in_the_log() {
+    ferrod_tests::slow_requests::are_named_in_the_log(FERROD.as_ref()).unwrap();
+}
+
+/// `e2e amplification` has all requests, at a larger size.
+#[test]
+fn large_requests_cost_little_more_than_their_size() {
+    let only = [
+        "gRPC header",
+        "long path",
+        "long host",
+        "/v3/kv/range ",
+        "KV/Txn Many",
+        "/readyz",
+    ];
+    let options = ferrod_tests::amplification::Options {
+        bytes: 100_000,
+        only: only.map(String::from).into(),
+        time: false,
+        subject: Some(FERROD.into()),
+    };
+    assert!(ferrod_tests::amplification::large_requests(&options).unwrap() > 100);
+}
+
+#[test]
+fn unread_responses_of_many_connections_are_bounded() {
+    use ferrod_tests::amplification::{Unread, unread_responses};
+    unread_responses(FERROD, Unread::TxnThatReads).unwrap();
+}
+
 #[test]
 fn the_v2_api_answers_as_in_etcd_3_4() {
     directories::as_recorded(FERROD.as_ref()).unwrap();

@@ -4,10 +4,10 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use ferrod_tests::{
-    backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage, dashboard,
-    differential, directories, discovery, drill, failover, from_etcd, gateway, interop, judges,
-    kubernetes, life_cycle, members, neighbours, operation, pods, proxies, script, tls, upgrade,
-    upkeep, users,
+    amplification, backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage,
+    dashboard, differential, directories, discovery, drill, failover, from_etcd, gateway, interop,
+    judges, kubernetes, life_cycle, members, neighbours, operation, pods, proxies, script, tls,
+    upgrade, upkeep, users,
 };
 use ferrod_tests::{not_judged, released};
 
@@ -36,6 +36,8 @@ enum Suite {
     Backups(backups::Options),
     /// Hostile bytes, wrong flags, damaged files, a full disk
     BadInput(bad_input::Options),
+    /// No request costs much more than its size and the data that it asks for
+    Amplification(amplification::Options),
     /// The JSON gateway gives the same responses as that of etcd
     Gateway(gateway::Options),
     /// Ferrod and etcd in one cluster say why that cannot be
@@ -119,6 +121,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::Drill(options) => drill::run(&options),
         Suite::Fill(options) => kubernetes::run(&options),
         Suite::BadInput(options) => bad_input::run(&options),
+        Suite::Amplification(options) => amplification::run(&options),
         Suite::BesideEtcd(options) => beside_etcd::run(&options),
         Suite::Clients(options) => clients::run(&options),
         Suite::Gateway(options) => gateway::run(&options),
