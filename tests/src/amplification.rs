@@ -19,7 +19,7 @@ use prost::Message;
 use crate::authorization::{Admin, log_in};
 use crate::harness::{Client, Program, Setup, run_test};
 use cost::Meter;
-pub use unread::{Unread, unfinished_requests, unread_responses};
+pub use unread::{Unread, compressed_requests, unfinished_requests, unread_responses};
 
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
@@ -55,6 +55,9 @@ pub fn run(options: &Options) -> Result<()> {
         if options.wants(&format!("unread {kind:?}")) {
             ends.push(unread_responses(program.clone(), kind));
         }
+    }
+    if options.wants("compressed") {
+        ends.push(compressed_requests(program.clone()));
     }
     if options.wants("unfinished") {
         ends.push(unfinished_requests(program));

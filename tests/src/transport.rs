@@ -144,7 +144,8 @@ pub fn compression(program: &Path) -> Result<()> {
     })
 }
 
-fn compressed(message: &[u8]) -> Result<Vec<u8>> {
+/// A message behind its prefix, compressed by gzip.
+pub(crate) fn compressed(message: &[u8]) -> Result<Vec<u8>> {
     let mut encoder = GzEncoder::new(Vec::new(), flate2::Compression::fast());
     encoder.write_all(message)?;
     Ok(framed(1, &encoder.finish()?))

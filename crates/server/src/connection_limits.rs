@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::long_reads::ReadPermits;
@@ -17,6 +18,9 @@ pub(crate) const TXN_ELEMENTS_MAX: u32 = 1 << 17;
 /// Limit of the HTTP requests that collect lists of keys at the same time.
 const LISTINGS_MAX: usize = 8;
 
+/// Limit of the memory for the highly compressed requests of one connection.
+const INFLATED_BYTES_MAX: usize = 64 << 20;
+
 /// The limits that all connections share.
 pub(crate) struct MemberLimits {
     unfinished: Arc<UnfinishedRequests>,
@@ -25,6 +29,7 @@ pub(crate) struct MemberLimits {
     unsent_of_others: Arc<UnsentOfMember>,
     txn_elements: Arc<Semaphore>,
     listings: Arc<Semaphore>,
+    inflated_bytes: Arc<Semaphore>,
 }
 
 /// The limits of one connection, and the address of its client.
@@ -46,6 +51,8 @@ pub(crate) struct ConnectionLimits {
     pub(crate) txn_elements: SharedPermits,
     /// The permit to collect a list of keys for an HTTP response, which counts only when it is whole.
     pub(crate) listings: SharedPermits,
+    /// A permit for each byte of a request that had far fewer before it was decompressed.
+    pub(crate) inflated_bytes: SharedPermits,
     /// Whether the connection sends a backup, and must let others run in between.
     pub(crate) sends_backup: Arc<AtomicBool>,
 }
@@ -68,6 +75,27 @@ impl SharedPermits {
         let shared = of_member.acquire_many_owned(count).await;
         [own, shared].map(|permits| permits.expect("the semaphores are never closed"))
     }
+
+    /// Takes so many permits, if they are free.
+    fn try_acquire(&self, count: u32) -> Option<HeldPermits> {
+        let [own, shared] = self
+            .0
+            .clone()
+            .map(|semaphore| semaphore.try_acquire_many_owned(count).ok());
+        Some([own?, shared?])
+    }
+}
+
+/// A decompressed request, which counts as long as any part of it is in use.
+struct Inflated {
+    message: Bytes,
+    _permits: HeldPermits,
+}
+
+impl AsRef<[u8]> for Inflated {
+    fn as_ref(&self) -> &[u8] {
+        &self.message
+    }
 }
 
 impl MemberLimits {
@@ -82,6 +110,7 @@ impl MemberLimits {
             // Two connections that do not read their responses leave room for the others.
             txn_elements: Arc::new(Semaphore::new(3 * TXN_ELEMENTS_MAX as usize)),
             listings: Arc::new(Semaphore::new(LISTINGS_MAX)),
+            inflated_bytes: Arc::new(Semaphore::new(2 * INFLATED_BYTES_MAX)),
         }
     }
 }
@@ -102,8 +131,22 @@ impl ConnectionLimits {
             unsent_of_others: UnsentResponses::new(&member.unsent_of_others),
             txn_elements: SharedPermits::new(TXN_ELEMENTS_MAX as usize, &member.txn_elements),
             listings: SharedPermits::new(1, &member.listings),
+            inflated_bytes: SharedPermits::new(INFLATED_BYTES_MAX, &member.inflated_bytes),
             sends_backup: Arc::default(),
         }
+    }
+
+    /// Counts a decompressed message, if that has made it much longer. Returns `None` if there are too
+    /// many.
+    pub(crate) fn count_inflated(&self, message: Bytes, packed_bytes: usize) -> Option<Bytes> {
+        const USUAL_RATIO_MAX: usize = 16;
+        if message.len() <= USUAL_RATIO_MAX * packed_bytes {
+            return Some(message);
+        }
+        let _permits = self
+            .inflated_bytes
+            .try_acquire(message.len().min(INFLATED_BYTES_MAX) as u32)?;
+        Some(Bytes::from_owner(Inflated { message, _permits }))
     }
 
     /// Waits until the connection must be closed, because its client hardly reads.

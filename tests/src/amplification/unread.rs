@@ -1,4 +1,5 @@
-//! Many connections that ask for gigabytes and read nothing, or begin requests and finish none.
+//! Many connections that ask for gigabytes and read nothing, begin requests and finish none, or
+//! send little that unpacks to much.
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
@@ -17,6 +18,7 @@ use crate::clock::poll;
 use crate::harness::{Client, Member, PATIENCE, Program, Setup, run_test};
 use crate::http2::{Answer, Connection, GRPC, framed};
 use crate::pages;
+use crate::transport::compressed;
 
 const MIB: usize = 1 << 20;
 const CONNECTIONS: usize = 12;
@@ -226,6 +228,43 @@ pub fn unfinished_requests(program: Program) -> Result<()> {
         check_memory(&member)
     })
     .context("unfinished requests")
+}
+
+/// Clients open watches for keys of a MiB, which gzip has made a thousand times shorter. The member
+/// refuses some, and stays small.
+///
+/// # Errors
+/// If not.
+pub fn compressed_requests(program: Program) -> Result<()> {
+    run_test(async |folder| {
+        let member = Setup::new(program, folder)?.start()?;
+        let create = WatchCreateRequest {
+            key: vec![b'k'; MIB].into(),
+            ..WatchCreateRequest::default()
+        };
+        let request_union = Some(RequestUnion::CreateRequest(create));
+        let body = Bytes::from(compressed(&WatchRequest { request_union }.encode_to_vec())?);
+        let (mut open, mut refused) = (Vec::new(), 0);
+        for _ in 0..CONNECTIONS {
+            let connection = Connection::open(&member.setup().endpoint()).await?;
+            for _ in 0..60 {
+                let headers = [GRPC, ("grpc-encoding", "gzip")];
+                let response =
+                    connection.send("POST", "/etcdserverpb.Watch/Watch", &headers, body.clone());
+                let mut responses = response.await?.await?.into_body();
+                refused += usize::from(responses.data().await.is_none());
+                open.push(responses);
+                check_memory(&member)?;
+            }
+        }
+        ensure!((1..open.len()).contains(&refused), "{refused} are refused");
+        println!(
+            "compressed requests: {} MiB",
+            peak_memory(member.pid())? / MIB
+        );
+        Ok(())
+    })
+    .context("compressed requests")
 }
 
 fn check_memory(member: &Member) -> Result<()> {

@@ -77,7 +77,7 @@ pub(super) fn call(
     rpc: Rpc,
     common_name: Option<&Arc<str>>,
     headers: &HeaderMap,
-    body: RequestBody,
+    mut body: RequestBody,
     is_tentative: bool,
 ) -> impl Future<Output = Response<ReplyBody>> + Send + use<> {
     let record = CallRecord::begin(&worker.engine, &limits, rpc, headers, is_tentative);
@@ -99,7 +99,7 @@ pub(super) fn call(
     Either::Right(async move {
         let answered = match call.authorize().await {
             Ok(()) => {
-                let mut answered = pin!(route(&call, body));
+                let mut answered = pin!(route(&call, &mut body));
                 poll_fn(|cx| poll_route(answered.as_mut(), cx)).await
             }
             Err(refused) => Err(refused),
@@ -352,6 +352,7 @@ impl Call {
         let method = engine.metrics.grpc.method(self.rpc);
         Messages::new(body, self.options.encoding, bytes_max)
             .counted_by(method.clone())
+            .inflated_in(&self.limits)
             .limited_by(self.limits.unfinished.request(), self.options.header_bytes)
     }
 }
@@ -363,7 +364,9 @@ fn is_for_learners(rpc: Rpc) -> bool {
 }
 
 /// There is no `_` arm, so that a new RPC does not compile before it is handled here.
-async fn route(call: &Call, body: RequestBody) -> Answered {
+async fn route(call: &Call, body: &mut RequestBody) -> Answered {
+    // It is borrowed, because the future would need space for it otherwise.
+    let body = std::mem::replace(body, RequestBody::Message(None));
     match call.rpc {
         Rpc::Range => {
             let request = call.read(body).await?;

@@ -25,6 +25,7 @@ use tonic::metadata::MetadataValue;
 
 use super::reply::PREFIX_BYTES;
 use super::request_body::RequestBody;
+use crate::connection_limits::ConnectionLimits;
 use crate::unfinished::{TooManyUnfinished, UnfinishedRequest};
 
 /// Limit of waiting for the end of a request whose message is complete.
@@ -73,6 +74,8 @@ pub(crate) struct Messages<B = RequestBody> {
     counted_by: Option<Arc<MethodMetrics>>,
     /// Counts the call until its first message has arrived, and each message that arrives in parts.
     unfinished: Option<UnfinishedRequest>,
+    /// The connection, if messages may be compressed.
+    inflated_in: Option<Arc<ConnectionLimits>>,
     /// The size of the headers, which the call needs in any case.
     header_bytes: usize,
     /// Whether the first message has arrived. After that, a stream may be idle.
@@ -90,6 +93,7 @@ impl<B: Body<Data = Bytes> + Unpin> Messages<B> {
             begun: BytesMut::new(),
             counted_by: None,
             unfinished: None,
+            inflated_in: None,
             header_bytes: 0,
             is_open: false,
         }
@@ -104,6 +108,14 @@ impl<B: Body<Data = Bytes> + Unpin> Messages<B> {
         Messages {
             unfinished: Some(unfinished),
             header_bytes,
+            ..self
+        }
+    }
+
+    /// Limits the memory of decompressed messages, which can be a thousand times what was sent.
+    pub(crate) fn inflated_in(self, limits: &Arc<ConnectionLimits>) -> Messages<B> {
+        Messages {
+            inflated_in: (self.encoding == Encoding::Gzip).then(|| limits.clone()),
             ..self
         }
     }
@@ -246,12 +258,21 @@ impl<B: Body<Data = Bytes> + Unpin> Messages<B> {
         Ok(Some(PREFIX_BYTES + len))
     }
 
+    fn inflate(&self, packed: &[u8]) -> Result<Bytes, Status> {
+        let message = gunzip(packed, self.bytes_max)?;
+        let Some(limits) = &self.inflated_in else {
+            return Ok(message);
+        };
+        let counted = limits.count_inflated(message, packed.len());
+        counted.ok_or_else(|| Status::resource_exhausted("too many highly compressed requests"))
+    }
+
     fn unpack(&self, mut framed: Bytes) -> Result<Bytes, Status> {
         let format = framed[0];
         framed.advance(PREFIX_BYTES);
         match (format, self.encoding) {
             (0, _) => Ok(framed),
-            (1, Encoding::Gzip) => gunzip(&framed, self.bytes_max),
+            (1, Encoding::Gzip) => self.inflate(&framed),
             (1, Encoding::Identity) => Err(Status::internal(
                 "grpc: compressed flag set with identity or empty encoding",
             )),
