@@ -266,19 +266,20 @@ fn hostile_json_requests_disturb_no_others() {
     gateway::hostile_requests(FERROD.as_ref()).unwrap();
 }
 
-/// covers: S-12
+/// covers: S-12, S-15, S-16
 #[test]
 fn flags_close_every_way_to_the_keys() {
     ferrod_tests::protection::http_flags(FERROD.as_ref()).unwrap();
     ferrod_tests::protection::no_flag_is_forgotten(FERROD.as_ref()).unwrap();
 }
 
-/// covers: S-01, S-02
+/// covers: S-01, S-02, S-15
 #[test]
 fn flags_for_tls_have_their_effect_on_every_port() {
     ferrod_tests::protection::tls_flags(FERROD.as_ref()).unwrap();
 }
 
+/// covers: S-15
 #[test]
 fn a_restriction_without_effect_is_refused() {
     ferrod_tests::protection::restrictions_without_effect(FERROD.as_ref()).unwrap();
@@ -290,6 +291,7 @@ fn a_common_name_neither_helps_nor_hinders_over_http() {
     ferrod_tests::protection::common_names_give_no_rights(FERROD.as_ref()).unwrap();
 }
 
+/// covers: U-12
 #[test]
 fn timeouts_of_clients_end_their_calls() {
     ferrod_tests::transport::timeouts(FERROD.as_ref()).unwrap();
@@ -316,6 +318,7 @@ fn slow_requests_are_named_in_the_log() {
 }
 
 /// `e2e amplification` has all requests, at a larger size.
+/// covers: U-15
 #[test]
 fn large_requests_cost_little_more_than_their_size() {
     let only = [
@@ -335,6 +338,7 @@ fn large_requests_cost_little_more_than_their_size() {
     assert!(ferrod_tests::amplification::large_requests(&options).unwrap() > 100);
 }
 
+/// covers: U-14
 #[test]
 fn unread_responses_of_many_connections_are_bounded() {
     use ferrod_tests::amplification::{Unread, unread_responses};

@@ -87,7 +87,10 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             e2e("cluster", &["cluster"]),
             e2e("failover", &["failover"]),
             e2e("members", &["members", "--members=3"]),
-            e2e("life cycle", &["life-cycle", "--seeds=2"]),
+            e2e(
+                "life cycle",
+                &["life-cycle", "--seeds=2", "--without=upgrade"],
+            ),
             e2e("beside etcd", &["beside-etcd"]),
             e2e("dashboard", &["dashboard"]),
         ],

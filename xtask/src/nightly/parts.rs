@@ -61,16 +61,17 @@ const END_TO_END: &[(&str, &[EndToEnd])] = &[
             ("failpoints", "failpoints"),
             ("cluster", "cluster --rounds=3"),
             ("failover", "failover --kills=50"),
+            ("resets", "resets"),
             ("members", "members"),
             ("discovery", "discovery"),
             ("pods", "pods"),
         ],
     ),
-    ("life-cycle", &[("life cycle", "life-cycle")]),
     (
         "load",
         &[
             ("bad neighbours", "neighbours"),
+            ("amplification", "amplification"),
             ("upkeep", "upkeep --leases=1000000 --keys=100000"),
             ("dashboard", "dashboard --keys=1000000"),
             ("proxies", "proxies"),
@@ -86,6 +87,12 @@ const END_TO_END: &[(&str, &[EndToEnd])] = &[
             ("silent connections", "tls --silent=50000"),
         ],
     ),
+];
+
+/// The parts whose one suite needs the programs of the last release.
+const WITH_RELEASED: [(&str, EndToEnd); 2] = [
+    ("life-cycle", ("life cycle", "life-cycle")),
+    ("upgrade", ("rolling upgrade", "upgrade")),
 ];
 
 /// Suites that run under one name.
@@ -130,12 +137,14 @@ pub(super) fn all(root: &Path) -> Result<Vec<Part>> {
         let suites = suites.iter().map(|suite| end_to_end(root, suite));
         parts.push(Part::on_programs(root, name, suites.collect()));
     }
-    let mut upgrade = end_to_end(root, &("rolling upgrade", "upgrade"));
-    // Without the released programs the suite ends here, as not run.
-    upgrade
-        .commands
-        .insert(0, xtask(root, &["install", "released"]));
-    parts.push(Part::on_programs(root, "upgrade", vec![upgrade]));
+    for (name, suite) in WITH_RELEASED {
+        let mut suite = end_to_end(root, &suite);
+        // Without the released programs the suite ends here, as not run.
+        suite
+            .commands
+            .insert(0, xtask(root, &["install", "released"]));
+        parts.push(Part::on_programs(root, name, vec![suite]));
+    }
     parts.extend(software(root));
     Ok(parts)
 }
