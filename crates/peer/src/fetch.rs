@@ -154,7 +154,7 @@ impl PeerDialer {
                 .body(Empty::<Bytes>::new())
                 .map_err(|error| failed(error.to_string()))?;
             let response = sender.send_request(request).await;
-            response.map_err(|error| failed(error.to_string()))
+            response.map_err(|error| failed(ferrod_tls::describe_chain(&error)))
         };
         responding.boxed()
     }

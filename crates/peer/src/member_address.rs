@@ -23,10 +23,18 @@ pub(crate) async fn check(hosts: &ClientHosts, caller: IpAddr) -> Result<(), Str
     }
     let addresses = addresses.iter().map(IpAddr::to_string);
     let all: Vec<String> = names.iter().cloned().chain(addresses).collect();
+    let as_in_etcd = match names.as_slice() {
+        [] => format!(
+            "x509: certificate is valid for {}, not {caller}",
+            all.join(", ")
+        ),
+        _ => format!(
+            "tls: \"{caller}\" does not match any of DNSNames {}",
+            ferrod_gotext::quote_list(names)
+        ),
+    };
     Err(format!(
-        "the member's certificate is valid for {}, not for {caller}; issue one that lists this address, or set \
-         --peer-skip-client-san-verification",
-        all.join(", ")
+        "{as_in_etcd}; issue a certificate that lists the member's address, or set --peer-skip-client-san-verification"
     ))
 }
 
@@ -94,7 +102,7 @@ mod tests {
         let refused = check(&hosts(&["10.0.0.1", "::1"], &[]), caller).await;
         let reason = refused.unwrap_err();
         assert!(
-            reason.contains("is valid for 10.0.0.1, ::1, not for 127.0.0.1"),
+            reason.contains("x509: certificate is valid for 10.0.0.1, ::1, not 127.0.0.1"),
             "{reason}"
         );
     }

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
+use tokio_rustls::rustls;
 
 /// Limit of the time in which no data can be sent, if none is configured.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -111,7 +112,20 @@ impl<S: AsyncRead + Unpin> AsyncRead for CountingStream<S> {
         let polled = Pin::new(&mut self.stream).poll_read(cx, buf);
         let arrived = buf.filled().len() - before;
         self.received.0.fetch_add(arrived as u64, Ordering::Relaxed);
+        if let Poll::Ready(Err(error)) = &polled {
+            log_alert(error);
+        }
         polled
+    }
+}
+
+/// With TLS 1.3, a refusal of this member's certificate arrives after the handshake, and the calls
+/// on the connection only learn that it has ended.
+fn log_alert(error: &io::Error) {
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
+    if let Some(alert @ rustls::Error::AlertReceived(_)) = cause {
+        let error = ferrod_tls::describe(alert);
+        tracing::warn!(error, "a peer has refused the connection");
     }
 }
 

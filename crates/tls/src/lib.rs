@@ -21,6 +21,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod describe;
 mod error;
 mod protocol;
 mod provider;
@@ -51,8 +52,9 @@ pub mod sets;
 mod tests;
 
 pub use client::{ClientOptions, ClientTls};
+pub use describe::{describe, describe_chain, explain};
 pub use distrust::Distrust;
-pub use error::{Error, describe, explain};
+pub use error::Error;
 pub use files::KeyPair;
 pub use odd_name::HelloFilter;
 pub use protocol::{Protocol, Version, is_cipher_suite};

@@ -94,10 +94,7 @@ fn certificates_as_people_make_them_are_accepted() {
             assert_eq!(connected.err(), None, "{set:?} {host}");
         }
         let refused = connect(&client, &server, "etcd.example").unwrap_err();
-        assert!(
-            refused.contains("not for etcd.example"),
-            "{set:?} {refused}"
-        );
+        assert!(refused.contains("not etcd.example"), "{set:?} {refused}");
     }
 }
 

@@ -108,7 +108,7 @@ async fn strangers(
         (None, "didn't provide a certificate"),
         (Some(&clients.client), "not among the trusted CAs"),
         (Some(&other_name), "is not allowed"),
-        (Some(&elsewhere), "not for 127.0.0.1"),
+        (Some(&elsewhere), "lists the member's address"),
     ] {
         refused(setup, reason, async || ask(pair).is_ok()).await?;
     }
