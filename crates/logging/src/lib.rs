@@ -36,6 +36,7 @@
 
 mod deferred_event;
 mod excerpt;
+mod escape;
 mod journal;
 mod layer;
 mod level;

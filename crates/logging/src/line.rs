@@ -3,6 +3,7 @@
 use std::fmt::{self, Write};
 use std::panic::Location;
 
+use crate::escape::escape_controls;
 use crate::value::quoted;
 use crate::{Level, LogFormat};
 
@@ -30,7 +31,7 @@ impl Line<'_> {
             LogFormat::Console => self.write_console(&mut text),
         }
         .expect("a String takes any text");
-        text
+        escape_controls(&text).into_owned()
     }
 
     fn write_json(&self, out: &mut String) -> fmt::Result {
@@ -152,6 +153,19 @@ mod tests {
             line(&[], Some("raft")).text(LogFormat::Console),
             "2026-01-02T03:04:05.000006Z\tinfo\traft\tserver/serve.rs:12\tadded \"member\" x\n"
         );
+    }
+
+    #[test]
+    fn no_field_controls_a_terminal() {
+        let name = "é\u{9b}2J\u{202e}";
+        let fields = [("user".to_owned(), quoted(name))];
+        for format in [LogFormat::Json, LogFormat::Console] {
+            let text = line(&fields, None).text(format);
+            assert!(text.contains(r#""user":"é\u009b2J\u202e""#), "{text}");
+        }
+        let json = line(&fields, None).text(LogFormat::Json);
+        let json: serde_json::Value = serde_json::from_str(&json).unwrap();
+        assert_eq!(json["user"], name);
     }
 
     #[test]

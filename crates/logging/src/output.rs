@@ -6,6 +6,7 @@ use std::time::SystemTime;
 
 use jiff::Zoned;
 
+use crate::escape::escape_controls;
 use crate::journal::Journal;
 use crate::rotation::{RotatedFile, open_append};
 use crate::sink::QueuedLine;
@@ -42,7 +43,7 @@ impl LineWriter {
         let written = self.destination.write(&QueuedLine {
             level: Level::Info,
             caller: String::new(),
-            line: format!("{begin}{line}\n"),
+            line: format!("{begin}{}\n", escape_controls(line)),
         });
         self.is_torn = written.is_err();
         written
