@@ -59,11 +59,23 @@ impl Client {
     }
 
     /// Whether there is a password with which to request a token.
-    pub(crate) fn can_replace_token(&self) -> bool {
+    fn can_replace_token(&self) -> bool {
         matches!(
             self.shared().config.credentials,
             Some(Credentials::Password { .. })
         )
+    }
+
+    /// Whether another attempt may succeed after a [`token_refusal`].
+    pub(crate) fn recovers_from(&self, refusal: ApiError) -> bool {
+        let is_old = refusal == ApiError::AuthOldRevision;
+        match &self.shared().config.credentials {
+            Some(Credentials::Password { .. }) => true,
+            // A signed token has three parts, and contains the revision at which it was made.
+            Some(Credentials::Token(token)) => is_old && token.split('.').count() < 3,
+            // The server recognises the user of a certificate anew for each call.
+            None => is_old,
+        }
     }
 
     /// Replaces a token that the server has refused, unless another call has done so already.

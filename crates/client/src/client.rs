@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrod_proto::ApiError;
 use http::uri::PathAndQuery;
 use prost::Message;
 use tokio::time::Instant;
@@ -149,11 +150,13 @@ impl Client {
         }
     }
 
-    /// Calls a method that answers with a stream. The call timeout does not apply.
+    /// Calls a method that answers with a stream. The call timeout does not apply. `limit` is the
+    /// time until the response begins.
     pub(crate) async fn server_stream<Q, R>(
         &self,
         method: Method<Q, R>,
         message: Q,
+        limit: Option<Duration>,
     ) -> Result<Streaming<R>, Error>
     where
         Q: Message + Clone + 'static,
@@ -170,8 +173,13 @@ impl Client {
                 Ok(response.into_inner())
             }
         };
-        self.attempts(method.repeat, &mut CallProgress::default(), open)
-            .await
+        let mut progress = CallProgress::default();
+        let attempts = self.attempts(method.repeat, &mut progress, open);
+        let Some(limit) = limit else {
+            return attempts.await;
+        };
+        let outcome = tokio::time::timeout(limit, attempts).await;
+        outcome.unwrap_or_else(|_| Err(self.timed_out(progress)))
     }
 
     /// The error for a call that has taken too long.
@@ -215,6 +223,16 @@ impl Client {
                     refused += 1;
                     refused < ATTEMPTS_MAX
                 }
+                RetryDecision::OldRevision if self.recovers_from(ApiError::AuthOldRevision) => {
+                    refused += 1;
+                    if self.sends_token {
+                        match self.replace_token(&token).await {
+                            Ok(_) | Err(Error::DeadlineExceeded { .. }) => {}
+                            Err(error) => return Err(error),
+                        }
+                    }
+                    refused < ATTEMPTS_MAX
+                }
                 RetryDecision::NewToken if self.sends_token && new_tokens < NEW_TOKENS_MAX => {
                     match self.replace_token(&token).await {
                         // The login has taken longer than the dial timeout, which is no limit for
@@ -226,7 +244,9 @@ impl Client {
                         }
                     }
                 }
-                RetryDecision::NewToken | RetryDecision::Final => false,
+                RetryDecision::OldRevision | RetryDecision::NewToken | RetryDecision::Final => {
+                    false
+                }
             };
             if !is_repeated {
                 return Err(status.into());

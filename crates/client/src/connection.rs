@@ -173,7 +173,9 @@ impl Dialer {
         };
         let stream = timeout(GREETING_TIMEOUT, encrypt(tls, host, stream));
         let stream = stream.await.map_err(|_| SILENT)??;
-        self.greet(Box::new(stream), with_https(origin)?).await
+        let failure = stream.failure();
+        let greeted = self.greet(Box::new(stream), with_https(origin)?).await;
+        greeted.map_err(|error| failure.get().map_or(error, |text| text.as_str().into()))
     }
 
     async fn greet(
@@ -211,7 +213,7 @@ fn with_https(origin: &Uri) -> Result<Uri, http::Error> {
 }
 
 /// The text of the error that caused the others.
-pub(crate) fn innermost(error: &dyn std::error::Error) -> String {
+fn innermost(error: &dyn std::error::Error) -> String {
     match error.source() {
         Some(source) => innermost(source),
         None => error.to_string(),

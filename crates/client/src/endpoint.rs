@@ -62,7 +62,7 @@ impl Endpoint {
     }
 
     /// Whether the scheme demands or excludes TLS; `None` if it leaves this open.
-    pub(crate) fn wants_tls(&self) -> Option<bool> {
+    pub fn wants_tls(&self) -> Option<bool> {
         self.wants_tls
     }
 }

@@ -71,6 +71,23 @@ impl Error {
         }
     }
 
+    /// Why the last attempt of a call failed before its deadline, such as a refused connection or
+    /// certificate, as one sentence. The text of the error itself does not say this.
+    pub fn last_failure(&self) -> Option<String> {
+        match self {
+            Error::DeadlineExceeded { last } => last.as_deref().map(status_causes),
+            _ => None,
+        }
+    }
+
+    /// The text of the error, followed by [`Error::last_failure`] if there is one.
+    pub fn with_cause(&self) -> String {
+        match self.last_failure() {
+            Some(cause) => format!("{self}: {cause}"),
+            None => self.to_string(),
+        }
+    }
+
     /// The gRPC code, if the server or the connection caused the error.
     pub(crate) fn code(&self) -> Option<Code> {
         match self {
@@ -111,6 +128,29 @@ pub(crate) fn code_of(status: &Status) -> Code {
     }
 }
 
+/// The message of a status with its causes. A status itself is displayed with debug output.
+pub(crate) fn status_causes(status: &Status) -> String {
+    let source = std::error::Error::source(status);
+    join(status.message().to_owned(), source)
+}
+
+/// The text of an error with its causes.
+pub(crate) fn causes(error: &dyn std::error::Error) -> String {
+    join(error.to_string(), error.source())
+}
+
+/// Appends the causes that say something new: most wrappers repeat what they wrap.
+fn join(mut text: String, mut source: Option<&(dyn std::error::Error + 'static)>) -> String {
+    while let Some(cause) = source {
+        let words = cause.to_string();
+        if !text.contains(&words) {
+            text = format!("{text}: {words}");
+        }
+        source = cause.source();
+    }
+    text
+}
+
 /// Names as Go's gRPC library prints them.
 fn code_name(code: Code) -> &'static str {
     match code {
@@ -143,6 +183,17 @@ mod tests {
         let error = Error::from(Status::unknown("etcdserver: too many requests"));
         assert_eq!(error.to_string(), "etcdserver: too many requests");
         assert_eq!(error.api(), Some(ApiError::TooManyRequests));
+    }
+
+    #[test]
+    fn the_cause_of_a_timeout_is_said_once() {
+        let refused = std::io::Error::other("remote error: tls: bad certificate");
+        let status = Status::from_error(Box::new(tonic::ConnectError(refused.into())));
+        let last = Some(Box::new(status));
+        assert_eq!(
+            Error::DeadlineExceeded { last }.with_cause(),
+            "context deadline exceeded: remote error: tls: bad certificate"
+        );
     }
 
     #[test]

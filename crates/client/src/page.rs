@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tonic::Code;
 
-use crate::connection::{AsyncReadWrite, innermost};
+use crate::connection::AsyncReadWrite;
 use crate::endpoint::{Endpoint, EndpointAddress};
 use crate::pool::tls;
 use crate::{Config, Error};
@@ -41,7 +41,7 @@ pub async fn read_page(config: &Config, path: &str) -> Result<String, Error> {
         text,
     };
     let read = read.map_err(|_| unavailable("the member does not answer".to_owned()))?;
-    read.map_err(|error| unavailable(innermost(&*error)))
+    read.map_err(|error| unavailable(ferrod_tls::describe_chain(&*error)))
 }
 
 async fn try_to_read(endpoint: &Endpoint, config: &Config, path: &str) -> Result<String, BoxError> {
@@ -63,8 +63,7 @@ async fn try_to_read(endpoint: &Endpoint, config: &Config, path: &str) -> Result
     settings.alpn_protocols = vec![b"http/1.1".to_vec()];
     let connector = TlsConnector::from(std::sync::Arc::new(settings));
     let stream = connector.connect(tls.server_name(host)?, stream).await;
-    let stream = stream.map_err(ferrod_tls::explain)?;
-    request(Box::new(stream), host, path).await
+    request(Box::new(stream?), host, path).await
 }
 
 async fn request(

@@ -49,7 +49,7 @@ impl Client {
     /// # Errors
     /// An error before the first response.
     pub async fn range_stream(&self, request: RangeRequest) -> Result<RangeStream, Error> {
-        let responses = self.server_stream(RANGE_STREAM, request).await?;
+        let responses = self.server_stream(RANGE_STREAM, request, None).await?;
         Ok(RangeStream { responses })
     }
 }

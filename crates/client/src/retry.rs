@@ -9,10 +9,10 @@ use crate::auth::token_refusal;
 use crate::error::code_of;
 use crate::method::Repeat;
 
-/// Attempts after which a call gives up if servers are unavailable.
+/// Attempts after which a call gives up if servers are unavailable, or users keep changing.
 pub(crate) const ATTEMPTS_MAX: u32 = 100;
 
-/// How often one call gets a new token. More than one is needed if users change at the same moment.
+/// How often one call gets a new token. More than one is needed if members restart.
 pub(crate) const NEW_TOKENS_MAX: u32 = 3;
 
 /// Pause after every endpoint has been tried once, at first and at most.
@@ -28,6 +28,9 @@ pub(crate) enum RetryDecision {
     Again,
     /// Request a new token, then try again.
     NewToken,
+    /// Users or roles have changed since the server recognised the caller. Try again, with a new
+    /// token if there is a password.
+    OldRevision,
     /// Return the error.
     Final,
 }
@@ -37,8 +40,10 @@ impl RetryDecision {
         if was_unsent(status) {
             return RetryDecision::Unsent;
         }
-        if token_refusal(status.message()).is_some() {
-            return RetryDecision::NewToken;
+        match token_refusal(status.message()) {
+            Some(ApiError::AuthOldRevision) => return RetryDecision::OldRevision,
+            Some(_) => return RetryDecision::NewToken,
+            None => {}
         }
         match ApiError::from_text(status.message()) {
             Some(ApiError::NotSupportedForLearner) if endpoints > 1 => RetryDecision::Again,

@@ -1,5 +1,7 @@
 //! Streams of backups.
 
+use std::time::Duration;
+
 use ferrod_proto::etcdserverpb::{SnapshotRequest, SnapshotResponse};
 use tonic::Streaming;
 
@@ -34,7 +36,20 @@ impl Client {
     /// # Errors
     /// An error before the first response.
     pub async fn snapshot(&self) -> Result<SnapshotStream, Error> {
-        let responses = self.server_stream(SNAPSHOT, SnapshotRequest {}).await?;
+        let responses = self
+            .server_stream(SNAPSHOT, SnapshotRequest {}, None)
+            .await?;
+        Ok(SnapshotStream { responses })
+    }
+
+    /// As [`Client::snapshot`], but the member must begin to answer within `limit`. The backup
+    /// itself may take any time.
+    ///
+    /// # Errors
+    /// [`Error::DeadlineExceeded`], or another error before the first response.
+    pub async fn snapshot_within(&self, limit: Duration) -> Result<SnapshotStream, Error> {
+        let opened = self.server_stream(SNAPSHOT, SnapshotRequest {}, Some(limit));
+        let responses = opened.await?;
         Ok(SnapshotStream { responses })
     }
 }

@@ -1,6 +1,7 @@
 //! The client against a server in the same process.
 
 mod mute;
+mod old_revision;
 mod proxy;
 mod server;
 

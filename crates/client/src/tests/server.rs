@@ -22,6 +22,9 @@ use tonic::{Code, Request, Response, Status, Streaming};
 /// Instead of a TTL: the stream ends, because the token has expired.
 pub(super) const NO_TOKEN: i64 = failure(Code::Unauthenticated);
 
+/// Instead of a TTL: the stream ends, because users have changed.
+pub(super) const OLD_REVISION: i64 = failure(Code::DataLoss);
+
 /// Instead of a TTL: the stream ends with this code.
 pub(super) const fn failure(code: Code) -> i64 {
     -(code as i64)
@@ -176,6 +179,11 @@ pub(super) fn stale_token() -> Status {
     Status::unauthenticated("etcdserver: invalid auth token")
 }
 
+/// The refusal of a call whose user was recognised before users or roles changed.
+pub(super) fn old_revision() -> Status {
+    Status::invalid_argument("etcdserver: revision of auth store is old")
+}
+
 fn answer<T: Default>(answer: Option<Answer>) -> Result<Response<T>, Status> {
     match answer {
         Some(Answer::Refuse(status)) => Err(status),
@@ -299,6 +307,9 @@ impl Lease for Server {
             let ttl = state.lock().ttls.pop_front().unwrap_or_default();
             if ttl == NO_TOKEN {
                 return Err(stale_token());
+            }
+            if ttl == OLD_REVISION {
+                return Err(old_revision());
             }
             if ttl < 0 {
                 return Err(Status::new(Code::from_i32(-ttl as i32), "no renewal"));

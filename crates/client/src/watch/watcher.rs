@@ -114,6 +114,9 @@ impl Watcher {
                     }
                 }
                 WatcherInput::Message(Ok(None)) => self.reconnect().await,
+                WatcherInput::Message(Err(error)) if self.is_outdated(&error) => {
+                    self.reconnect().await;
+                }
                 WatcherInput::Message(Err(error)) if is_final(&error) => {
                     self.ended = true;
                     return Some(Err(error));
@@ -136,6 +139,12 @@ impl Watcher {
             message = stream.responses.message() => WatcherInput::Message(message.map_err(Error::from)),
             control = self.controls.1.recv() => WatcherInput::Control(control),
         })
+    }
+
+    /// Whether an open stream was ended because of its login, and a new one may be accepted.
+    fn is_outdated(&self, error: &Error) -> bool {
+        let refusal = error.api().and_then(|error| token_refusal(error.text()));
+        self.stream.is_some() && refusal.is_some_and(|refusal| self.client.recovers_from(refusal))
     }
 
     fn take(&mut self, message: WatchResponse) -> Option<WatchResponse> {
@@ -178,7 +187,6 @@ async fn open(client: &Client, create: WatchCreateRequest) -> Result<OpenStream,
     let create = WatchRequest {
         request_union: Some(RequestUnion::CreateRequest(create)),
     };
-    let gets_new_token = client.can_replace_token();
     let attempt = |connection, token: &Token| {
         let (requests, outgoing) = mpsc::channel(QUEUE_MAX);
         // The channel has room, and this is the first.
@@ -193,7 +201,9 @@ async fn open(client: &Client, create: WatchCreateRequest) -> Result<OpenStream,
             let reason = first
                 .as_ref()
                 .map_or("", |first| first.cancel_reason.as_str());
-            if gets_new_token && let Some(refusal) = token_refusal(reason) {
+            if let Some(refusal) = token_refusal(reason)
+                && client.recovers_from(refusal)
+            {
                 return Err(Status::unauthenticated(refusal.text()));
             }
             Ok(OpenStream {
