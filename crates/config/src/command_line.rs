@@ -1,5 +1,6 @@
 //! Parses the command line by the rules of Go's package flag.
 
+use crate::flag_words::{FlagKind, FlagWord, FlagWordError, FlagWords};
 use crate::flags::{Flag, ValueError};
 use crate::options::Options;
 use crate::sources::{FlagSettings, Source};
@@ -16,12 +17,8 @@ pub(crate) enum CommandLine {
 /// An invalid command line. The messages are those of package flag.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("bad flag syntax: {0}")]
-    Syntax(String),
-    #[error("flag provided but not defined: -{0}")]
-    Unknown(String),
-    #[error("flag needs an argument: -{0}")]
-    NoValue(&'static str),
+    #[error(transparent)]
+    Word(#[from] FlagWordError),
     #[error("invalid boolean value {value:?} for -{flag}: {source}")]
     Boolean {
         flag: &'static str,
@@ -40,66 +37,43 @@ pub(crate) enum Error {
 ///
 /// Stops before the first argument that is not a flag, and after `--`.
 pub(crate) fn read(args: &[String], settings: &mut FlagSettings) -> Result<CommandLine, Error> {
-    let mut words = args.iter();
-    while let Some(word) = words.as_slice().first() {
-        let Some(text) = word.strip_prefix('-').filter(|rest| !rest.is_empty()) else {
-            break;
+    let kind_of = |name: &str| {
+        Flag::find(name).map(|flag| match flag.field.is_bool() {
+            true => FlagKind::Switch,
+            false => FlagKind::Value,
+        })
+    };
+    let mut words = FlagWords::new(args);
+    while let Some(word) = words.flag(kind_of)? {
+        let FlagWord::Flag { name, value } = word else {
+            return Ok(CommandLine::Help);
         };
-        words.next();
-        let text = match text.strip_prefix('-') {
-            Some("") => break,
-            Some(rest) => rest,
-            None => text,
-        };
-        if text.is_empty() || text.starts_with(['-', '=']) {
-            return Err(Error::Syntax(word.clone()));
-        }
-        let (name, value) = match text.split_once('=') {
-            Some((name, value)) => (name, Some(value)),
-            None => (text, None),
-        };
-        let Some(flag) = Flag::find(name) else {
-            if matches!(name, "h" | "help") {
-                return Ok(CommandLine::Help);
-            }
-            return Err(Error::Unknown(name.to_owned()));
-        };
-        set(flag, value, &mut words, &mut settings.options)?;
+        let flag = Flag::find(name).expect("the flag has a kind");
+        set(flag, value, &mut settings.options)?;
         settings.given.insert(flag.name, Source::CommandLine);
     }
     Ok(CommandLine::Flags {
-        leftover: words.next().cloned(),
+        leftover: words.argument().map(str::to_owned),
     })
 }
 
-fn set(
-    flag: &Flag,
-    value: Option<&str>,
-    words: &mut std::slice::Iter<'_, String>,
-    options: &mut Options,
-) -> Result<(), Error> {
-    if flag.field.is_bool() {
-        let value = value.unwrap_or("true");
-        return flag
-            .field
-            .set(options, value)
-            .map_err(|source| Error::Boolean {
-                flag: flag.name,
-                value: value.to_owned(),
+fn set(flag: &Flag, value: &str, options: &mut Options) -> Result<(), Error> {
+    flag.field.set(options, value).map_err(|source| {
+        let is_bool = flag.field.is_bool();
+        let (flag, value) = (flag.name, value.to_owned());
+        match is_bool {
+            true => Error::Boolean {
+                flag,
+                value,
                 source,
-            });
-    }
-    let value = match value {
-        Some(value) => value,
-        None => words.next().ok_or(Error::NoValue(flag.name))?,
-    };
-    flag.field
-        .set(options, value)
-        .map_err(|source| Error::Value {
-            flag: flag.name,
-            value: value.to_owned(),
-            source,
-        })
+            },
+            false => Error::Value {
+                flag,
+                value,
+                source,
+            },
+        }
+    })
 }
 
 #[cfg(test)]
@@ -168,7 +142,8 @@ mod tests {
         let (_, outcome) = read_words(&["-h", "--nope"]);
         assert!(matches!(outcome, Ok(CommandLine::Help)));
         let (_, outcome) = read_words(&["--nope", "--help"]);
-        assert_eq!(outcome.unwrap_err(), Error::Unknown("nope".to_owned()));
+        let unknown = FlagWordError::Unknown("nope".to_owned());
+        assert_eq!(outcome.unwrap_err(), unknown.into());
     }
 
     /// The messages are those that etcd 3.5.1 printed for the same arguments, if it has the flag.

@@ -30,6 +30,8 @@ pub struct Config {
     pub raft: RaftConfig,
     /// Storage on disk.
     pub storage: StorageConfig,
+    /// Whether the data directory may be on a network file system.
+    pub allows_network_file_system: bool,
     /// Limits for requests and connections of clients.
     pub limits: ClientLimits,
     /// Compaction of the history.

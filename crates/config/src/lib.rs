@@ -27,6 +27,7 @@ mod startup;
 mod command_line;
 mod environment;
 mod file;
+mod flag_words;
 mod flags;
 mod help;
 mod options;
@@ -66,6 +67,7 @@ pub use config::{
 };
 pub use discovery::DiscoveryService;
 pub use distributed_tracing::DistributedTracing;
+pub use flag_words::{FlagKind, FlagWord, FlagWordError, FlagWords};
 pub use gates::{FeatureGates, Gate, Stage};
 pub use secrets::without_passwords;
 pub use security::{Certificates, Security, TlsVersion};

@@ -104,6 +104,7 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
         },
         raft,
         storage,
+        allows_network_file_system: options.unsafe_network_file_system,
         limits,
         compaction: CompactionConfig {
             auto: parts.auto_compaction,

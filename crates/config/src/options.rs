@@ -125,6 +125,7 @@ pub(crate) struct Options {
     pub feature_gates: String,
     pub force_new_cluster: bool,
     pub unsafe_no_fsync: bool,
+    pub unsafe_network_file_system: bool,
     // Flags that are not settings of the server.
     pub config_file: String,
     pub version: bool,
@@ -274,6 +275,7 @@ impl Default for Options {
             feature_gates: String::new(),
             force_new_cluster: false,
             unsafe_no_fsync: false,
+            unsafe_network_file_system: false,
             config_file: String::new(),
             version: false,
         }

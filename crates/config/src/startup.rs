@@ -10,6 +10,7 @@ use std::process::ExitCode;
 use ferrod_logging::{DeferredEvent, Level};
 
 use crate::command_line::{self, CommandLine};
+use crate::flag_words::FlagWordError;
 use crate::secrets::without_passwords;
 use crate::sources::FlagSettings;
 use crate::validate::{self, NO_ADVERTISED_CLIENT_URLS};
@@ -138,7 +139,7 @@ impl Startup {
             }
             Err(error) => {
                 let hint = match &error {
-                    command_line::Error::Unknown(name) => renamed::hint(name),
+                    command_line::Error::Word(FlagWordError::Unknown(name)) => renamed::hint(name),
                     _ => None,
                 };
                 let hint = hint.map_or_else(String::new, |hint| format!("{hint}\n"));

@@ -260,6 +260,8 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Drop all other members and go on as a cluster of one."),
     flag("unsafe-no-fsync", FlagGroup::Unsafe, Field::Bool(|o| &mut o.unsafe_no_fsync),
         "Never wait for the disk: a crash may lose what was acknowledged."),
+    flag("unsafe-network-file-system", FlagGroup::Unsafe, Field::Bool(|o| &mut o.unsafe_network_file_system),
+        "Allow a data directory on NFS, SMB, 9P or CephFS: the member may crash if the file server is lost."),
     // Hidden.
     flag("config-file", FlagGroup::Hidden, Field::Text(|o| &mut o.config_file),
         "Read all settings from this file instead.").no_key(),

@@ -61,6 +61,7 @@ compact-hash-check-time=1m0s compaction-batch-limit=0 compaction-sleep-interval=
 watch-progress-notify-interval=0s downgrade-check-time=5s warning-apply-duration=100ms
 warning-unary-request-duration=300ms bootstrap-defrag-threshold-megabytes=0 max-learners=1
 feature-gates= force-new-cluster=false unsafe-no-fsync=false config-file= version=false
+unsafe-network-file-system=false
 cluster-active-size= cluster-remove-delay= cluster-sync-interval= config= force= max-result-buffer=
 max-retry-attempts= peer-heartbeat-interval= peer-election-timeout= retry-interval= snapshot= v= vv=
 test.coverprofile= test.outputdir=

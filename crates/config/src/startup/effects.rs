@@ -114,6 +114,7 @@ const LINES: &str = r#"
 --feature-gates=AllAlpha=true
 --force-new-cluster
 --unsafe-no-fsync
+--unsafe-network-file-system
 "#;
 
 /// These adjust the connection to a discovery service.

@@ -121,6 +121,15 @@ impl Lmdb {
         { entries }.any(|entry| directory::has_newer_format(&entry.path()))
     }
 
+    /// Returns the name of the file system of an existing directory, if a store there needs
+    /// [`LmdbOptions::remote_allowed`].
+    ///
+    /// # Errors
+    /// [`Error::Backend`] if the directory cannot be examined.
+    pub fn remote_file_system(directory: &Path) -> Result<Option<&'static str>, Error> {
+        file_system::remote(directory)
+    }
+
     fn find_or_create(
         path: &Path,
         options: &LmdbOptions,

@@ -22,10 +22,15 @@ const REMOTE: [(u32, &str); 8] = [
     (0x7375_7245, "Coda"),
 ];
 
+/// Returns the name of the directory's file system, if that is on another machine.
+pub(super) fn remote(directory: &Path) -> Result<Option<&'static str>, Error> {
+    let number = file_system_type(directory).map_err(at("get type of file system", directory))?;
+    Ok(number.and_then(remote_name))
+}
+
 /// Returns an error if the directory is on another machine.
 pub(super) fn check_is_local(directory: &Path) -> Result<(), Error> {
-    let number = file_system_type(directory).map_err(at("get type of file system", directory))?;
-    match number.and_then(remote_name) {
+    match remote(directory)? {
         Some(name) => {
             let reason = format!("{name} is a remote file system, which LMDB does not support");
             Err(at("open store", directory)(reason))

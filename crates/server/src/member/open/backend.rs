@@ -37,7 +37,36 @@ pub(super) fn backend_check_depth(
 }
 
 pub(in super::super) fn backend_options(config: &Config) -> LmdbOptions {
-    LmdbOptions::for_quota(config.storage.quota.bytes().unwrap_or(1 << 40))
+    LmdbOptions {
+        remote_allowed: config.allows_network_file_system,
+        ..LmdbOptions::for_quota(config.storage.quota.bytes().unwrap_or(1 << 40))
+    }
+}
+
+/// Refuses a network file system, unless the operator has allowed it.
+fn check_file_system(config: &Config, dir: &DataDir) -> Result<(), Error> {
+    let member_dir = config.member_dir();
+    let place = if dir.backend.exists() {
+        &dir.backend
+    } else {
+        &member_dir
+    };
+    let remote = Lmdb::remote_file_system(place);
+    match remote.map_err(|source| Error::system("examine the data directory", source))? {
+        Some(name) if !config.allows_network_file_system => Err(Error::Start(format!(
+            "{} is on {name}, a network file system, where the database may crash or be damaged: choose a local disk or \
+             a block device, or accept the risk with --unsafe-network-file-system",
+            place.display()
+        ))),
+        Some(name) => {
+            tracing::warn!(
+                "file-system" = name,
+                "the data directory is on a network file system"
+            );
+            Ok(())
+        }
+        None => Ok(()),
+    }
 }
 
 pub(super) fn open_backend(
@@ -45,6 +74,7 @@ pub(super) fn open_backend(
     dir: &DataDir,
     depth: CheckDepth,
 ) -> Result<Arc<dyn Backend>, OpenError> {
+    check_file_system(config, dir)?;
     let (lmdb, recovered) = Lmdb::recover(&dir.backend, backend_options(config), depth)
         .map_err(|source| of_backend("open the backend", source))?;
     if let RecoveredState::Previous { damage } = recovered {
