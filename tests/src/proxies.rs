@@ -5,6 +5,7 @@ mod gateway;
 mod lost_members;
 mod many_clients;
 mod process;
+mod protecting;
 mod unread_reads;
 
 use std::path::{Path, PathBuf};
@@ -18,6 +19,7 @@ pub use gateway::gateway;
 pub use lost_members::watches_and_certificates;
 pub use many_clients::{shared_watches, unread_watches};
 pub(crate) use process::Proxy;
+pub use protecting::{applies_its_settings, refuses_useless_settings};
 pub use unread_reads::unread_reads;
 
 /// Options of the suite.

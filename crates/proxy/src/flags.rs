@@ -1,10 +1,14 @@
 //! The flags of both programs, with etcd's names and defaults.
 
+mod spelling;
+
 use std::ffi::OsString;
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand};
-use ferrod_gotext::{DurationError, GoDuration, parse_bool};
+use ferrod_gotext::{
+    Base, DurationError, GoDuration, NumberError, parse_bool, parse_int, parse_uint,
+};
 
 /// A program with its flags.
 #[derive(Debug)]
@@ -23,21 +27,15 @@ impl Program {
     }
 }
 
-/// Parses the arguments.
+/// Parses the arguments. If a flag is given twice, the last value counts, but lists grow, as in
+/// etcd.
 ///
 /// # Errors
 /// The message for the user, which may be the help that was asked for.
-pub(crate) fn parse(mut args: Vec<OsString>) -> Result<Program, clap::Error> {
-    // etcd also accepts flags before the only subcommand: `gateway --endpoints=a:1 start`.
-    if let Some(at) = args
-        .iter()
-        .position(|word| word == "start")
-        .filter(|at| *at > 2)
-    {
-        let start = args.remove(at);
-        args.insert(2, start);
-    }
-    let matches = with_values(CommandLine::command()).try_get_matches_from(args)?;
+pub(crate) fn parse(args: Vec<OsString>) -> Result<Program, clap::Error> {
+    let tree = with_values(CommandLine::command());
+    let words = spelling::normalize(&tree, args)?;
+    let matches = tree.try_get_matches_from(words)?;
     let line = CommandLine::from_arg_matches(&matches)?;
     Ok(match line.program {
         ProgramCommand::Gateway(GatewayCommand::Start(flags)) => Program::Gateway(flags),
@@ -63,7 +61,11 @@ fn with_values(command: Command) -> Command {
 
 /// Proxies between clients and a cluster
 #[derive(Debug, Parser)]
-#[command(name = "ferrod", disable_help_subcommand = true)]
+#[command(
+    name = "ferrod",
+    disable_help_subcommand = true,
+    args_override_self = true
+)]
 struct CommandLine {
     #[command(subcommand)]
     program: ProgramCommand,
@@ -148,7 +150,7 @@ pub(crate) struct GrpcProxyFlags {
     #[arg(long, value_name = "string", default_value = "default.proxy")]
     pub(crate) data_dir: String,
     /// HTTP/2 streams that a client may have open; 0 for no limit
-    #[arg(long, value_name = "uint", default_value_t = u32::MAX)]
+    #[arg(long, value_name = "uint", default_value_t = u32::MAX, value_parser = unsigned)]
     pub(crate) max_concurrent_streams: u32,
     /// Time after which an idle client is pinged; 0 for 2h
     #[arg(long, value_name = "duration", default_value = "2h", value_parser = duration)]
@@ -180,10 +182,10 @@ pub(crate) struct ConnectionFlags {
     #[arg(long, value_name = "duration", default_value = "20s", value_parser = duration)]
     pub(crate) dial_keepalive_timeout: Duration,
     /// Largest request for a watch, and of any kind with a namespace; 0 for 2 MiB
-    #[arg(long, value_name = "int", default_value_t = 1_572_864)]
+    #[arg(long, value_name = "int", default_value_t = 1_572_864, value_parser = unsigned)]
     pub(crate) max_send_bytes: u32,
     /// Largest response of a watch, and of any kind with a namespace; 0 for 2 GiB
-    #[arg(long, value_name = "int", default_value_t = 2_147_483_647)]
+    #[arg(long, value_name = "int", default_value_t = 2_147_483_647, value_parser = unsigned)]
     pub(crate) max_recv_bytes: u32,
     /// Certificate to show to the members. It must not have a common name
     #[arg(long, value_name = "string", default_value = "")]
@@ -218,7 +220,7 @@ pub(crate) struct SecurityFlags {
     #[arg(long)]
     pub(crate) auto_tls: bool,
     /// Years for which such a certificate is valid
-    #[arg(long, value_name = "uint", default_value_t = 1)]
+    #[arg(long, value_name = "uint", default_value_t = 1, value_parser = unsigned)]
     pub(crate) self_signed_cert_validity: u32,
     /// Cipher suites for TLS 1.2
     #[arg(long, value_name = "names", value_delimiter = ',')]
@@ -241,7 +243,7 @@ pub(crate) struct AddressFlags {
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) resolver_prefix: String,
     /// Seconds until the address of a dead proxy disappears
-    #[arg(long, value_name = "int", default_value_t = 0)]
+    #[arg(long, value_name = "int", default_value_t = 0, value_parser = signed)]
     pub(crate) resolver_ttl: i64,
 }
 
@@ -288,6 +290,14 @@ fn duration(text: &str) -> Result<Duration, DurationError> {
     text.parse().map(GoDuration::to_std)
 }
 
+fn unsigned(text: &str) -> Result<u32, NumberError> {
+    parse_uint(text, Base::Prefix)
+}
+
+fn signed(text: &str) -> Result<i64, NumberError> {
+    parse_int(text, Base::Prefix)
+}
+
 /// The value of a flag, or the default if it is 0.
 pub(crate) fn or_default<T: Default + PartialEq>(value: T, default: T) -> T {
     if value == T::default() {
@@ -332,6 +342,40 @@ mod tests {
         assert_eq!(flags.ignored.given().collect::<Vec<_>>(), ["enable-pprof"]);
         let gateway = parse_words("ferrod gateway --endpoints=a:1 start --retry-delay 2s");
         assert!(matches!(gateway, Ok(Program::Gateway(_))), "{gateway:?}");
+    }
+
+    #[test]
+    fn the_last_value_of_a_flag_counts() {
+        let flags = grpc_proxy("--namespace=a --debug --namespace b --debug=false");
+        assert_eq!((flags.namespace.as_str(), flags.debug), ("b", false));
+        let words = "ferrod gateway --retry-delay=1s start --retry-delay=2s";
+        let Ok(Program::Gateway(flags)) = parse_words(words) else {
+            panic!("{words}");
+        };
+        assert_eq!(flags.retry_delay, Duration::from_secs(2));
+    }
+
+    #[test]
+    fn the_rules_are_those_of_the_server() {
+        let flags = grpc_proxy("-debug -namespace -x --max-send-bytes 0x100 --resolver-ttl -1");
+        assert_eq!((flags.namespace.as_str(), flags.debug), ("-x", true));
+        assert_eq!(flags.connection.max_send_bytes, 256);
+        assert_eq!(flags.address.resolver_ttl, -1);
+        let words = "ferrod grpc-proxy --namespace start start";
+        let Ok(Program::GrpcProxy(flags)) = parse_words(words) else {
+            panic!("{words}");
+        };
+        assert_eq!(flags.namespace, "start");
+        for (flags, message) in [
+            ("--nope", "flag provided but not defined: -nope"),
+            ("--namespace", "flag needs an argument: -namespace"),
+            ("---debug", "bad flag syntax: ---debug"),
+            ("--debug false", "'false' is not a valid flag"),
+            ("start", "'start' is not a valid flag"),
+        ] {
+            let error = parse_words(&format!("ferrod grpc-proxy start {flags}")).unwrap_err();
+            assert!(error.to_string().contains(message), "{error}");
+        }
     }
 
     #[test]

@@ -26,6 +26,7 @@ pub(crate) fn run(flags: &GatewayFlags) -> Error {
 }
 
 async fn start(flags: &GatewayFlags) -> Result<JoinSet<Error>, Error> {
+    check_ca_is_used(flags)?;
     let found = discovery::members(&flags.members, &flags.trusted_ca_file).await?;
     let mut targets: Vec<Target> = found.iter().map(Target::found).collect();
     if targets.is_empty() {
@@ -56,6 +57,23 @@ async fn start(flags: &GatewayFlags) -> Result<JoinSet<Error>, Error> {
     tasks.spawn(async move { targets.watch_inactive(retry_delay).await }.boxed());
     listen::notify_ready();
     Ok(tasks)
+}
+
+/// The gateway does not look into connections, so the CA is only for members from DNS.
+fn check_ca_is_used(flags: &GatewayFlags) -> Result<(), Error> {
+    if flags.trusted_ca_file.is_empty() {
+        return Ok(());
+    }
+    if flags.members.discovery_srv.is_empty() {
+        let text = "--trusted-ca-file needs --discovery-srv: the gateway checks only members from DNS, and no clients";
+        return Err(Error::Flags(text.to_owned()));
+    }
+    if flags.members.insecure_discovery {
+        tracing::warn!(
+            "ignoring --trusted-ca-file, because --insecure-discovery accepts any member"
+        );
+    }
+    Ok(())
 }
 
 /// Connects a client to a member, until both have closed the connection. Without a member, it is

@@ -88,6 +88,10 @@ async fn start(flags: &GrpcProxyFlags) -> Result<JoinSet<Error>, Error> {
         "" => Vec::new(),
         url => listen::bind_url("metrics-addr", url)?,
     };
+    if let (Some(secure), None) = (metrics.iter().find(|one| one.is_secure), &handshakes) {
+        let address = secure.address.to_string();
+        return Err(security::no_certificate(&address, "metrics-addr"));
+    }
     let namespace = Namespace::new(flags);
     let own_metrics = Arc::new(Metrics::new(MetricsOptions::default()));
     let proxy = Arc::new(Proxy {
@@ -147,7 +151,9 @@ async fn serve(proxy: Arc<Proxy>, listeners: Arc<Listeners>) -> Result<JoinSet<E
     for (listener, serves) in clients.chain(metrics) {
         let acceptor = listener.try_clone();
         let acceptor = acceptor.map_err(|error| Error::system("listen", error))?;
-        let server = Arc::new(ConnectionServer::new(&proxy, upstream.clone(), serves));
+        let handshakes = proxy.handshakes.clone().filter(|_| listener.is_secure);
+        let server = ConnectionServer::new(&proxy, upstream.clone(), serves, handshakes);
+        let server = Arc::new(server);
         let serve = move |stream| server.clone().connection(stream);
         tasks.spawn(listen::accept_all(acceptor, proxy.connections.clone(), serve).boxed());
     }

@@ -125,12 +125,18 @@ impl Calls {
         call: Request<Body>,
         members: &CallerConnections,
     ) -> Result<Response<Body>, Status> {
-        match rpc {
+        let forwarded = match rpc {
             // Its response is short. On a shared connection, the puts of all clients need fewer
             // packets.
             Some(Rpc::Put) => self.upstream.client().forward(call).await,
             _ => members.for_call().forward(call).await,
-        }
+        };
+        // The text for the client has no room for the cause.
+        forwarded.inspect_err(|status| {
+            if let Some(cause) = std::error::Error::source(status) {
+                tracing::warn!(error = %cause, "failed to connect to a member");
+            }
+        })
     }
 
     /// Prepares a call whose messages the proxy reads and writes itself.

@@ -3,7 +3,9 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use ferrod_http::{ClientConnections, FlushingConnection, InlineExecutor, Socket, is_grpc};
+use ferrod_http::{
+    ClientConnections, FlushingConnection, Handshakes, InlineExecutor, Socket, is_grpc,
+};
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -33,14 +35,20 @@ pub(super) enum Serves {
 /// Serves the connections of one listening socket.
 pub(super) struct ConnectionServer {
     http: auto::Builder<InlineExecutor>,
-    proxy: Arc<Proxy>,
+    /// `None` without TLS.
+    handshakes: Option<Arc<Handshakes>>,
     upstream: Upstream,
     calls: Option<Calls>,
     pages: Pages,
 }
 
 impl ConnectionServer {
-    pub(super) fn new(proxy: &Arc<Proxy>, upstream: Upstream, serves: Serves) -> ConnectionServer {
+    pub(super) fn new(
+        proxy: &Arc<Proxy>,
+        upstream: Upstream,
+        serves: Serves,
+        handshakes: Option<Arc<Handshakes>>,
+    ) -> ConnectionServer {
         let calls = Calls::new(proxy, upstream.clone());
         let connections = ClientConnections {
             window_bytes: CONNECTION_WINDOW_BYTES,
@@ -51,7 +59,7 @@ impl ConnectionServer {
         };
         ConnectionServer {
             http: connections.http(),
-            proxy: proxy.clone(),
+            handshakes,
             calls: (serves == Serves::Calls).then_some(calls),
             pages: Pages::new(proxy.metrics.clone(), upstream.clone()),
             upstream,
@@ -65,7 +73,7 @@ impl ConnectionServer {
             let (server, members) = (self.clone(), members.clone());
             async move { Ok::<_, Infallible>(server.answer(request, &members).await) }
         });
-        let (socket, buffer) = match &self.proxy.handshakes {
+        let (socket, buffer) = match &self.handshakes {
             Some(handshakes) => match handshakes.accept(stream).await {
                 Some(stream) => Socket::encrypted(stream),
                 None => return,

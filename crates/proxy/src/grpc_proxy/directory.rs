@@ -142,7 +142,8 @@ impl Directory {
             if let (Some(own), Some(registry)) = (&self.own, &self.registry)
                 && let Err(error) = registry.register(own, &upstream.client()).await
             {
-                tracing::warn!(%error, "failed to register the proxy");
+                let error = error.with_cause();
+                tracing::warn!(error, "failed to register the proxy");
             }
             sleep(RETRY_PAUSE).await;
         }
@@ -155,7 +156,8 @@ impl Registry {
         let rows = match client.get(keys).await {
             Ok(found) => found.kvs,
             Err(error) => {
-                tracing::warn!(%error, "failed to read the addresses of the proxies");
+                let error = error.with_cause();
+                tracing::warn!(error, "failed to read the addresses of the proxies");
                 return Vec::new();
             }
         };

@@ -7,8 +7,7 @@ use bytes::Bytes;
 use ferrod_client::Config;
 use ferrod_client::tls::ClientTls;
 use ferrod_http::ByteStream;
-use ferrod_logging::error_chain;
-use ferrod_tls::{ClientOptions, explain};
+use ferrod_tls::describe_chain;
 use futures_util::FutureExt as _;
 use http::header::HOST;
 use http::{Request, StatusCode};
@@ -34,7 +33,7 @@ pub(super) async fn get(config: &Config, path: &str) -> Result<Bytes, String> {
         let page = timeout(TIMEOUT, get_from(endpoint, config.tls.as_ref(), path)).await;
         reason = match page {
             Ok(Ok(page)) => return Ok(page),
-            Ok(Err(error)) => format!("{endpoint}: {}", error_chain(&*error)),
+            Ok(Err(error)) => format!("{endpoint}: {}", describe_chain(&*error)),
             Err(_) => format!("{endpoint}: no response within {TIMEOUT:?}"),
         };
     }
@@ -42,20 +41,18 @@ pub(super) async fn get(config: &Config, path: &str) -> Result<Bytes, String> {
 }
 
 async fn get_from(endpoint: &str, tls: Option<&ClientTls>, path: &str) -> Result<Bytes, BoxError> {
-    let (scheme, address) = endpoint.split_once("://").unwrap_or(("", endpoint));
+    let (_scheme, address) = endpoint.split_once("://").unwrap_or(("", endpoint));
     let address = address.split('/').next().unwrap_or(address);
     let stream = TcpStream::connect(address).await?;
-    let tls = match (scheme, tls) {
-        ("http", _) | ("", None) => return ask(Box::new(stream), address, path).await,
-        (_, Some(tls)) => tls.clone(),
-        (_, None) => ClientTls::new(ClientOptions::default())?,
+    let Some(tls) = tls else {
+        return ask(Box::new(stream), address, path).await;
     };
     let mut config = (*tls.config()).clone();
     config.alpn_protocols.clear();
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let connector = TlsConnector::from(std::sync::Arc::new(config));
     let connected = connector.connect(tls.server_name(host)?, stream).await;
-    ask(Box::new(connected.map_err(explain)?), address, path).await
+    ask(Box::new(connected?), address, path).await
 }
 
 async fn ask(stream: Box<dyn ByteStream>, host: &str, path: &str) -> Result<Bytes, BoxError> {

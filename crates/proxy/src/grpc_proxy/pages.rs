@@ -87,7 +87,7 @@ async fn read(client: &Client) -> Result<(), String> {
     let client = client.with_call_timeout(Some(READ_TIMEOUT));
     match client.get(KeyRange::single(KEY)).await {
         Ok(_) | Err(Error::Api(ApiError::PermissionDenied | ApiError::UserNameIsEmpty)) => Ok(()),
-        Err(error) => Err(format!("GET ERROR:{error}")),
+        Err(error) => Err(format!("GET ERROR:{}", error.with_cause())),
     }
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_client::{Client, Config};
+use ferrod_proto::etcdserverpb::Member;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
@@ -24,6 +25,7 @@ impl UpstreamConfig {
         endpoints: Vec<String>,
         flags: &ConnectionFlags,
     ) -> Result<UpstreamConfig, Error> {
+        let tls = security::for_members(flags, &endpoints)?;
         let defaults = Config::new(endpoints);
         let positive = |duration: Duration| (!duration.is_zero()).then_some(duration);
         let keepalive_interval = positive(flags.dial_keepalive_time);
@@ -32,7 +34,7 @@ impl UpstreamConfig {
             client: Config {
                 keepalive_interval: keepalive_interval.unwrap_or(defaults.keepalive_interval),
                 keepalive_timeout: flags.dial_keepalive_timeout,
-                tls: security::for_members(flags)?,
+                tls,
                 ..defaults
             },
         })
@@ -92,13 +94,12 @@ impl Upstream {
             let list = match self.client().member_list(true).await {
                 Ok(list) => list,
                 Err(error) => {
-                    tracing::warn!(%error, "failed to read the list of members");
+                    let error = error.with_cause();
+                    tracing::warn!(error, "failed to read the list of members");
                     continue;
                 }
             };
-            let voters = list.members.into_iter().filter(|member| !member.is_learner);
-            let mut endpoints: Vec<String> = voters.flat_map(|member| member.client_urls).collect();
-            endpoints.sort();
+            let endpoints = endpoints_of(list.members, self.config.tls.is_some());
             if endpoints.is_empty() || endpoints == known {
                 continue;
             }
@@ -116,5 +117,32 @@ impl Upstream {
                 Err(error) => tracing::warn!(%error, "failed to use the addresses of the members"),
             }
         }
+    }
+}
+
+/// The client URLs of the voters, sorted. A URL without TLS would take it from all connections.
+fn endpoints_of(members: Vec<Member>, needs_tls: bool) -> Vec<String> {
+    let voters = members.into_iter().filter(|member| !member.is_learner);
+    let mut endpoints: Vec<String> = voters.flat_map(|member| member.client_urls).collect();
+    endpoints.retain(|url| !needs_tls || security::wants_tls(url) != Some(false));
+    endpoints.sort();
+    endpoints
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn following_the_members_does_not_end_tls() {
+        let member = Member {
+            client_urls: vec!["https://a:1".into(), "http://a:2".into()],
+            ..Member::default()
+        };
+        assert_eq!(endpoints_of(vec![member.clone()], true), ["https://a:1"]);
+        assert_eq!(
+            endpoints_of(vec![member], false),
+            ["http://a:2", "https://a:1"]
+        );
     }
 }
