@@ -3,11 +3,13 @@
 //! Start reading in `schedule.rs` for the intervals, and in `grpc/snapshot.rs` for clients.
 
 mod directory;
+mod early;
 mod schedule;
 
 use ferrod_mvcc::Views;
 use ferrod_snapshot::{Backup, Error};
 
+pub(crate) use early::{HeldCalls, stranded};
 pub(crate) use schedule::run;
 
 /// Limit of backups that are sent to clients at the same time. Each needs about 2 MiB of memory and

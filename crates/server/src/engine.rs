@@ -40,6 +40,7 @@ pub(crate) use observer::NodeObserver;
 pub(crate) use reconfiguration::Reachable;
 
 use crate::audit::AuditLog;
+use crate::backup::HeldCalls;
 use crate::dashboard::MemberReports;
 use crate::grpc::ServingState;
 use crate::http_api::BasicTokens;
@@ -128,6 +129,8 @@ pub(crate) struct Engine {
     pub(crate) compacted: Arc<Notify>,
     /// Limits the backups that are sent at the same time.
     pub(crate) backup_permits: Arc<Semaphore>,
+    /// Lets only backups through while the member is not ready.
+    pub(crate) held_calls: HeldCalls,
     pub(crate) metrics: Arc<ferrod_metrics::Metrics>,
     pub(crate) audit_log: Option<Arc<AuditLog>>,
     pub(crate) tracer: Option<Arc<Tracer>>,

@@ -97,6 +97,11 @@ pub(super) fn call(
     call.compresses =
         call.options.encoding == Encoding::Gzip && matches!(body, RequestBody::Network(_));
     Either::Right(async move {
+        if engine.held_calls.holds(rpc)
+            && let Err(stopped) = Box::pin(wait_until_ready(&call.worker)).await
+        {
+            return finish(&engine, rpc, began, record, Err(stopped));
+        }
         let answered = match call.authorize().await {
             Ok(()) => {
                 let mut answered = pin!(route(&call, &mut body));
@@ -106,6 +111,13 @@ pub(super) fn call(
         };
         finish(&call, record, answered)
     })
+}
+
+async fn wait_until_ready(worker: &Worker) -> Result<(), Status> {
+    tokio::select! {
+        () = worker.engine.held_calls.wait() => Ok(()),
+        () = worker.stopped() => Err(status::of(ApiError::Stopped)),
+    }
 }
 
 /// Records how a call ended, and returns its response.

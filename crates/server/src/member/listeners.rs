@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ferrod_config::{Config, MemberUrl};
 use ferrod_http::descriptors;
-use ferrod_http::listener::{BoundListener, ConnectionLimit, SocketOptions, bind_all};
+use ferrod_http::listener::{Address, BoundListener, ConnectionLimit, SocketOptions, bind_all};
 use ferrod_http::{Access, Handshakes, Pages};
 use ferrod_peer::{PeerDialer, PeerHandshakes, waiting};
 use ferrod_tls::ServerTls;
@@ -133,6 +133,16 @@ pub(super) struct ClientListeners<'m> {
     accepting: JoinSet<io::Result<()>>,
     /// Limit of connections of clients.
     limit: ConnectionLimit,
+    /// Sockets that accept connections, and of which the log has not said so.
+    unannounced: Vec<OpenListener>,
+}
+
+/// What the log says about a socket.
+struct OpenListener {
+    kind: ListenerKind,
+    address: Address,
+    is_secure: bool,
+    is_mixed: bool,
 }
 
 impl<'m> ClientListeners<'m> {
@@ -156,6 +166,7 @@ impl<'m> ClientListeners<'m> {
             stopping,
             accepting: JoinSet::new(),
             limit: ConnectionLimit::for_clients(descriptors::limit(), descriptors::open()),
+            unannounced: Vec::new(),
         }
     }
 
@@ -163,10 +174,22 @@ impl<'m> ClientListeners<'m> {
     pub(super) fn open_for_metrics(&mut self) {
         let listeners = std::mem::take(&mut self.listeners.metrics);
         self.open(ListenerKind::Metrics, listeners);
+        self.unannounced.drain(..).for_each(log_serving);
     }
 
     /// Serves clients, unless it does already.
     pub(super) fn open_for_clients(&mut self) {
+        self.accept_clients();
+        self.unannounced.drain(..).for_each(log_serving);
+    }
+
+    /// Accepts clients without the lines in the log that tools take for readiness.
+    pub(super) fn open_for_backups(&mut self) {
+        self.accept_clients();
+        tracing::warn!("found no leader; answering only requests for backups until there is one");
+    }
+
+    fn accept_clients(&mut self) {
         let listeners = std::mem::take(&mut self.listeners.client);
         let kind = match self.config.listen.client_http_urls[..] {
             [] => ListenerKind::Clients,
@@ -186,7 +209,12 @@ impl<'m> ClientListeners<'m> {
                 // Administrators can connect even if clients use all connections.
                 ListenerKind::Metrics => ConnectionLimit::new(METRICS_CONNECTIONS_MAX),
             };
-            log_serving(kind, &listener);
+            self.unannounced.push(OpenListener {
+                kind,
+                address: listener.address.clone(),
+                is_secure: listener.is_secure,
+                is_mixed: listener.is_mixed,
+            });
             let tls = self.listeners.tls.clone().filter(|_| listener.is_secure);
             // The other connections are for clients that have finished their handshake.
             let handshakes = tls.map(|tls| Handshakes::new(tls, limit.size() / 2, "client"));
@@ -219,9 +247,9 @@ impl<'m> ClientListeners<'m> {
     }
 }
 
-fn log_serving(kind: ListenerKind, listener: &BoundListener) {
+fn log_serving(listener: OpenListener) {
     let address = &listener.address;
-    let traffic = match kind {
+    let traffic = match listener.kind {
         ListenerKind::Clients => "grpc+http",
         ListenerKind::ClientCalls => "grpc",
         ListenerKind::ClientPages => "http",

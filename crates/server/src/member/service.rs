@@ -19,6 +19,7 @@ use super::signals::Signals;
 use super::upkeep;
 use super::versions::VersionMonitor;
 use super::{Ended, announce, election, supervisor};
+use crate::backup;
 use crate::corruption_check::{self, CorruptionChecker, SummaryComparison};
 use crate::dashboard;
 use crate::engine::Engine;
@@ -117,10 +118,21 @@ impl<'m> RunningMember<'m> {
             level.check().await;
             Ok::<_, Error>(summaries)
         };
-        let summaries = tokio::select! {
-            up = coming_up => up?,
-            ended = self.ends.first(&mut self.client_listeners) => return ended,
+        let mut coming_up = Box::pin(coming_up);
+        let mut may_strand = !engine.recovery.is_recovering();
+        let summaries = loop {
+            tokio::select! {
+                up = &mut coming_up => break up?,
+                () = backup::stranded(engine), if may_strand => {
+                    may_strand = false;
+                    engine.held_calls.hold();
+                    self.client_listeners.open_for_backups();
+                }
+                ended = self.ends.first(&mut self.client_listeners) => return ended,
+            }
         };
+        drop(coming_up);
+        engine.held_calls.release();
         self.upkeep.spawn(summaries.run().boxed());
         self.upkeep.spawn(level.run().boxed());
         if self.had_data {

@@ -421,6 +421,7 @@ impl SharedParts {
             disk_full: self.disk_full,
             compacted: self.compacted,
             backup_permits: Arc::new(Semaphore::new(backup::SENT_MAX)),
+            held_calls: backup::HeldCalls::default(),
             metrics: self.metrics,
             audit_log: calls.audit_log,
             tracer: calls.tracer,
