@@ -3,29 +3,35 @@
 //! Scripts compare the error itself, which is etcdctl's. So the advice comes before it, and only
 //! under the name `ferroctl`.
 
-use std::error::Error as _;
-
 use ferrod_client::Error as CallError;
 use ferrod_client::proto::ApiError;
 
 use crate::Error;
-use crate::error::chain;
 
 /// Advice for an error that occurred while talking to these endpoints.
 pub(crate) fn advice(error: &Error, endpoints: &[String]) -> Option<String> {
     let (Error::Call(error) | Error::Connection(error)) = error else {
         return None;
     };
-    let endpoints = endpoints.join(", ");
+    for_call(error, &endpoints.join(", "))
+}
+
+/// Advice for the error of a call to these endpoints.
+pub(crate) fn for_call(error: &CallError, endpoints: &str) -> Option<String> {
     match error {
-        CallError::DeadlineExceeded { .. } => {
-            let cause = error.source().map(|cause| format!(" ({})", chain(cause)));
-            let cause = cause.unwrap_or_default();
-            Some(format!(
-                "No answer from {endpoints}{cause}. Check that the member is running, and that --endpoints names its client URLs; \
-                 --command-timeout sets the time limit."
-            ))
-        }
+        CallError::DeadlineExceeded { .. } => Some(match error.last_failure() {
+            // The member runs, and the cause says what to change.
+            Some(cause) if cause.to_lowercase().contains("tls") => {
+                format!("No connection to {endpoints}: {cause}")
+            }
+            cause => {
+                let cause = cause.map(|cause| format!(" ({cause})")).unwrap_or_default();
+                format!(
+                    "No answer from {endpoints}{cause}. Check that the member is running, and that --endpoints names its client URLs; \
+                     --command-timeout sets the time limit."
+                )
+            }
+        }),
         CallError::NoEndpoint => {
             Some("Name the client URLs of the members with --endpoints.".into())
         }

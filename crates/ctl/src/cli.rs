@@ -19,7 +19,7 @@ use clap::{Args, Parser, Subcommand};
 pub(crate) use auth::*;
 pub(crate) use global::GlobalFlags;
 use global::int64;
-pub(crate) use snapshot::{Migrate, SnapshotCommand, SnapshotGroup, SnapshotRestore};
+pub(crate) use snapshot::{Migrate, SnapshotCommand, SnapshotGroup, SnapshotRestore, SnapshotSave};
 pub(crate) use tree::{GROUPS, tree};
 pub(crate) use utility::*;
 

@@ -3,6 +3,7 @@
 mod alarm;
 mod auth;
 mod check;
+mod checksum;
 mod child;
 mod compaction;
 mod completion;

@@ -86,7 +86,7 @@ impl<'c> Listing<'c> {
 }
 
 /// Number and size of the keys in a directory.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct DirectorySize {
     pub(crate) keys: u64,
     /// Size of keys and values.
@@ -95,20 +95,46 @@ pub(crate) struct DirectorySize {
     pub(crate) is_estimate: bool,
 }
 
+impl DirectorySize {
+    /// Adds other keys.
+    pub(crate) fn include(&mut self, part: DirectorySize) {
+        self.keys = self.keys.saturating_add(part.keys);
+        self.bytes = self.bytes.saturating_add(part.bytes);
+        self.is_estimate |= part.is_estimate;
+    }
+}
+
 /// Counts the keys with this prefix, and measures or estimates their size.
 pub(crate) async fn usage(client: &Client, prefix: &Bytes) -> Result<DirectorySize, Error> {
+    usage_of_part(client, prefix, prefix, None).await
+}
+
+/// As [`usage`], for the keys from `low` on, and below `high` if it is given.
+pub(crate) async fn usage_of_part(
+    client: &Client,
+    prefix: &Bytes,
+    low: &Bytes,
+    high: Option<&Bytes>,
+) -> Result<DirectorySize, Error> {
+    let part = |from: &Bytes| {
+        let mut request = rest_of(prefix, from);
+        if let Some(high) = high {
+            request.range_end = high.clone();
+        }
+        request
+    };
     let count = RangeRequest {
         count_only: true,
-        ..rest_of(prefix, prefix)
+        ..part(low)
     };
     let keys = client.range(count).await?.count.max(0).cast_unsigned();
     let (mut sampled, mut bytes) = (0_u64, 0_u64);
-    let mut from = prefix.clone();
+    let mut from = low.clone();
     let mut is_estimate = false;
     for _ in 0..SAMPLES {
         let request = RangeRequest {
             limit: SAMPLE_KEYS,
-            ..rest_of(prefix, &from)
+            ..part(&from)
         };
         let answer = client.range(request).await?;
         sampled += answer.kvs.len() as u64;
@@ -182,11 +208,19 @@ pub(crate) fn short_name(name: &Bytes, parent: &Bytes) -> String {
     // Keys are any bytes, and must not control the terminal.
     let text = String::from_utf8_lossy(short);
     text.chars()
-        .flat_map(|c| match c.is_control() {
+        .flat_map(|c| match c.is_control() || sets_layout(c) {
             true => c.escape_default().collect::<Vec<_>>(),
             false => vec![c],
         })
         .collect()
+}
+
+/// Whether a character separates lines, or sets the direction of the text after it.
+fn sets_layout(c: char) -> bool {
+    matches!(
+        c,
+        '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
+    )
 }
 
 #[cfg(test)]
@@ -215,5 +249,7 @@ mod tests {
     fn names_cannot_control_the_terminal() {
         let name = Bytes::from("a/b\x1b[2J\n\u{9b}c");
         assert_eq!(short_name(&name, &"a/".into()), "b\\u{1b}[2J\\n\\u{9b}c");
+        let name = Bytes::from("é\u{202e}x\u{2066}");
+        assert_eq!(short_name(&name, &Bytes::new()), "é\\u{202e}x\\u{2066}");
     }
 }

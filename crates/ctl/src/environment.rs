@@ -54,7 +54,10 @@ impl Environment {
             let Some(flag) = name.strip_prefix(PREFIX) else {
                 continue;
             };
-            if silent.contains(&name.as_str()) {
+            // Scripts set this for etcdctl before version 3.4. Any other value asks for an API that
+            // is not used.
+            let is_own_api = flag == "API" && value == "3";
+            if is_own_api || silent.contains(&name.as_str()) {
                 continue;
             }
             let flag = flag.to_lowercase().replace('_', "-");
@@ -161,17 +164,18 @@ mod tests {
     #[test]
     fn what_is_not_a_flag_from_above_draws_a_warning() {
         let expected = [
-            "\"environment-variable\":\"ETCDCTL_API=3\"",
+            "\"environment-variable\":\"ETCDCTL_API=2\"",
             "ETCDCTL_PREFIX=1",
             "ETCDCTL_USER=",
         ];
         let variables = [
-            ("ETCDCTL_API", "3"),
+            ("ETCDCTL_API", "2"),
             ("PATH", "/"),
             ("ETCDCTL_PREFIX", "1"),
             ("ETCDCTL_USER", ""),
         ];
         check("get a", &variables, &[], &expected);
+        check("get a", &[("ETCDCTL_API", "3")], &[], &[]);
         check("watch a", &[("ETCDCTL_WATCH_KEY", "k")], &[], &[]);
         check(
             "defrag",

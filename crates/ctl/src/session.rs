@@ -14,8 +14,9 @@ use ferrod_gotext::GoDuration;
 use crate::cli::GlobalFlags;
 use crate::environment::{Environment, variable};
 use crate::print::{Format, Printable, Style, print};
+use crate::program::FERROCTL;
 use crate::syntax::ParsedCommand;
-use crate::{Error, Terminal};
+use crate::{Error, Terminal, advice};
 use discovery::Discovery;
 
 /// The settings and the terminal of a command.
@@ -191,6 +192,20 @@ impl<'a, 'b> Session<'a, 'b> {
             hex: false,
             value_only: false,
         })
+    }
+
+    /// Says why one of several endpoints could not be reached, where the command's own text is
+    /// etcdctl's and does not. Like all advice, this is only given by ferroctl.
+    pub(crate) fn explain(
+        &mut self,
+        endpoint: &str,
+        error: &ferrod_client::Error,
+    ) -> Result<(), Error> {
+        let has_cause = self.program == FERROCTL && error.last_failure().is_some();
+        match advice::for_call(error, endpoint).filter(|_| has_cause) {
+            Some(advice) => Ok(self.terminal.complain(format_args!("{advice}\n"))?),
+            None => Ok(()),
+        }
     }
 
     /// Prints a response.

@@ -47,6 +47,17 @@ pub fn permissions(path: &Path) -> io::Result<Option<u32>> {
     Ok(access::permissions(&path.metadata()?))
 }
 
+/// Gives a file, or a directory with everything in it, to the owner and group of `model`. So a
+/// service can use the files that root has made for it. Symbolic links in `path` are not followed.
+///
+/// Does nothing for other users than root, who cannot give files away, and on Windows.
+///
+/// # Errors
+/// Those of the system, except for files that have disappeared.
+pub fn keep_owner(model: &Path, path: &Path) -> io::Result<()> {
+    access::keep_owner(model, path)
+}
+
 /// Syncs a directory, so that created, renamed and removed files stay so after a crash.
 ///
 /// On Windows this only checks that the directory exists. The file system there has a journal for
@@ -178,6 +189,30 @@ mod tests {
             false => "1",
         };
         assert_eq!(fs::read_to_string(&one).unwrap(), expected);
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn new_files_get_an_owner_but_the_targets_of_links_do_not() {
+        use std::os::unix::fs::{MetadataExt as _, chown, symlink};
+        let dir = tempfile::tempdir().unwrap();
+        let [old, new, other] = ["old", "new", "other"].map(|name| dir.path().join(name));
+        fs::create_dir(&old).unwrap();
+        fs::create_dir(&other).unwrap();
+        fs::create_dir_all(new.join("wal")).unwrap();
+        fs::write(new.join("wal/segment"), "").unwrap();
+        symlink(&other, new.join("link")).unwrap();
+        // For other users than root, all files have the same owner.
+        let _refused = chown(&old, Some(1234), Some(1235));
+        keep_owner(&old, &new).unwrap();
+        let owner = |path: &Path| {
+            let metadata = path.metadata().unwrap();
+            (metadata.uid(), metadata.gid())
+        };
+        for path in [&new, &new.join("wal"), &new.join("wal/segment")] {
+            assert_eq!(owner(path), owner(&old), "{}", path.display());
+        }
+        assert_eq!(owner(&other), owner(dir.path()));
     }
 
     #[test]

@@ -15,15 +15,27 @@ pub(crate) struct SnapshotGroup {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SnapshotCommand {
-    /// Makes a data directory from a snapshot
+    /// Makes a data directory from a snapshot, or from the data directory of a stopped member
     #[command(override_usage = "restore <filename> --data-dir {output dir} [options]")]
     Restore(SnapshotRestore),
     /// Saves a backup of the member at the endpoint to a file
     #[command(override_usage = "save <filename>")]
-    Save(Plain),
+    Save(SnapshotSave),
     /// Checks a snapshot and prints its hash, revision, number of keys, size and version
     #[command(override_usage = "status <filename>")]
     Status(Plain),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SnapshotSave {
+    /// Save the stopped member with this data directory instead, which is not changed
+    #[arg(long, value_name = "string", default_value = "")]
+    pub(crate) data_dir: String,
+    /// Directory of the stopped member's log, if it is not in the data directory
+    #[arg(long, value_name = "string", default_value = "")]
+    pub(crate) wal_dir: String,
+    #[arg(hide = true)]
+    pub(crate) words: Vec<OsString>,
 }
 
 #[derive(Debug, Args)]

@@ -47,13 +47,19 @@ async fn offline(path: &str, session: &mut Session<'_, '_>) -> Result<(), Error>
     let outcome = loop {
         tokio::select! {
             outcome = &mut work => break outcome,
-            _ = ticks.tick() => progress.set(backend.defrag_progress().bytes_copied),
+            _ = ticks.tick() => {
+                progress.set(backend.defrag_progress().bytes_copied);
+                // If this process is killed, the member must be able to remove the unfinished copy.
+                // An error is reported at the end.
+                let _ = dir.keep_owner();
+            }
         }
     };
     progress.end();
     outcome
         .map_err(|error| failed(error.to_string()))?
         .map_err(|error| failed(chain(&error)))?;
+    dir.keep_owner().map_err(failed)?;
     let took = GoDuration::from(begin.elapsed()).to_string();
     let fields = [("directory", json!(path)), ("took", json!(took))];
     let line = log_line::console("finished defragmenting directory", &fields);
@@ -75,6 +81,7 @@ async fn online(args: Defrag, session: &mut Session<'_, '_>) -> Result<(), Error
             ))?,
             Err(error) => {
                 failed = true;
+                session.explain(&endpoint, &error)?;
                 session.terminal.complain(format_args!(
                     "Failed to defragment etcd member[{endpoint}]. took {took}. ({error})\n"
                 ))?;

@@ -44,7 +44,13 @@ pub(super) async fn health(session: &mut Session<'_, '_>) -> Result<(), Error> {
     for endpoint in endpoints(&settings, settings.cluster).await? {
         checks.spawn(check(endpoint, Arc::clone(&settings)));
     }
-    let answers: Vec<EndpointHealth> = checks.join_all().await;
+    let mut answers = Vec::new();
+    for (answer, error) in checks.join_all().await {
+        if let Some(error) = error {
+            session.explain(&answer.endpoint, &error)?;
+        }
+        answers.push(answer);
+    }
     session.show(&answers, &settings.style)?;
     if answers.iter().all(|answer| answer.health) {
         return Ok(());
@@ -52,33 +58,38 @@ pub(super) async fn health(session: &mut Session<'_, '_>) -> Result<(), Error> {
     Err(Error::Failed("unhealthy cluster".into()))
 }
 
-async fn check(endpoint: String, settings: Arc<Settings>) -> EndpointHealth {
+/// Also returns the error of the call, if there was one.
+async fn check(
+    endpoint: String,
+    settings: Arc<Settings>,
+) -> (EndpointHealth, Option<ferrod_client::Error>) {
     let client = match settings.connect_to(&endpoint).await {
         Ok(client) => client,
         Err(error) => {
-            let error = error.to_string();
-            return EndpointHealth {
+            let health = EndpointHealth {
                 endpoint,
                 health: false,
                 took: String::new(),
-                error,
+                error: error.to_string(),
             };
+            return (health, Some(error));
         }
     };
     let begin = Instant::now();
     let read = client.get(KeyRange::single("health")).await;
     let took = GoDuration::from(begin.elapsed()).to_string();
-    let error = match read {
+    let error = match &read {
         Ok(_) => alarms(&client).await,
         Err(error) if error.api() == Some(ApiError::PermissionDenied) => alarms(&client).await,
         Err(error) => error.to_string(),
     };
-    EndpointHealth {
+    let health = EndpointHealth {
         endpoint,
         health: error.is_empty(),
         took,
         error,
-    }
+    };
+    (health, read.err())
 }
 
 /// Text about raised alarms, which make a responding member unhealthy. Empty if there are none.
@@ -106,6 +117,7 @@ pub(super) async fn status(session: &mut Session<'_, '_>) -> Result<(), Error> {
             Ok(status) => answers.push(EndpointStatus { endpoint, status }),
             Err(error) => {
                 failed = true;
+                session.explain(&endpoint, &error)?;
                 let what = "Failed to get the status of endpoint";
                 session
                     .terminal

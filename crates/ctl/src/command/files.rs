@@ -8,6 +8,9 @@ use ferrod_bolt::Error as Unreadable;
 
 use crate::Error;
 
+/// Many file systems have this directory at their root, even when they are new.
+pub(super) const LOST_AND_FOUND: &str = "lost+found";
+
 /// The path of a file that must exist. `operation` is what etcdutl does first with the file, and
 /// names in its error.
 pub(super) fn existing<'w>(operation: &str, word: &'w OsStr) -> Result<&'w Path, Error> {

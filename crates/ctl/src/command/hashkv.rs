@@ -6,9 +6,9 @@ use std::sync::Arc;
 use ferrod_mvcc::backend::{Backend, Memory};
 use ferrod_mvcc::{EntryId, HashKv, KeySpace, KeySpaceOptions};
 
-use super::{files, import};
+use super::{checksum, files, import};
 use crate::cli::Hashkv;
-use crate::data_dir::StoppedMember;
+use crate::data_dir::{self, StoppedMember};
 use crate::error::chain;
 use crate::session::Session;
 use crate::{Error, help};
@@ -26,7 +26,11 @@ pub(super) async fn run(args: Hashkv, session: &mut Session<'_, '_>) -> Result<(
         });
     };
     let style = session.offline_style()?;
-    let path = files::existing("stat", path)?;
+    let data_dir = data_dir::meant_by(Path::new(path));
+    let path = match &data_dir {
+        Some(data_dir) => data_dir,
+        None => files::existing("stat", path)?,
+    };
     let hash = if path.is_dir() {
         let member = StoppedMember::lock(path, session.flags.lock_timeout).await;
         let member = member.map_err(Error::Failed)?;
@@ -43,6 +47,7 @@ pub(super) async fn run(args: Hashkv, session: &mut Session<'_, '_>) -> Result<(
 /// Copies a database file of etcd.
 fn read(path: &Path, session: &mut Session<'_, '_>) -> Result<Memory, Error> {
     let mut database = import::open(path)?;
+    checksum::verify_if_present(path)?;
     let mut progress = session.terminal.progress("read", database.size());
     let backend = Memory::new();
     // Any index will do, because there is no log.

@@ -36,6 +36,8 @@ pub(super) fn import(
     let options = LmdbOptions {
         // Opening the store reads them all, and once is enough.
         verifies_received_keys: false,
+        // That is decided by the server.
+        remote_allowed: true,
         ..LmdbOptions::for_quota(size)
     };
     let backend = Lmdb::open(&member_dir.join("db"), options).map_err(|error| failed(&error))?;

@@ -1,130 +1,161 @@
 //! A data directory that is being made.
 //!
-//! Everything is built under temporary names beside its final place, and renamed at the end. So
-//! after an error, for example on a full disk, no files are left, and a server never finds an
-//! incomplete member.
+//! Everything is built under temporary names inside its final directory, which may be a volume of
+//! its own, and renamed at the end. So after an error, for example on a full disk, no files are
+//! left, and a server never finds an incomplete member.
 
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use ferrod_env::files::{OwnerOnly as _, open_dir, sync_dir};
+use ferrod_env::files::{OwnerOnly as _, keep_owner, open_dir, sync_dir};
 
-use super::files::system;
+use super::files::{LOST_AND_FOUND, system};
 use crate::Error;
+use crate::data_dir::LOCK_FILE;
 
 const MEMBER: &str = "member";
-const TEMPORARY: &str = ".tmp";
+const BUILT_MEMBER: &str = "member.tmp";
+const BUILT_WAL: &str = "wal.tmp";
 
 /// A data directory that is being made. Dropped before [`NewDataDir::finish`], it leaves nothing
 /// behind.
 #[derive(Debug)]
 pub(super) struct NewDataDir {
     data_dir: PathBuf,
-    /// The directories that get their final names in the end, in this order.
-    parts: Vec<Part>,
-    /// Directories that did not exist before.
+    built_member: PathBuf,
+    built_wal: PathBuf,
+    /// The directory of the log, if it is outside of `member`.
+    wal_dir: Option<PathBuf>,
+    /// What must be removed after an error, with all that is in it.
+    unfinished: Vec<PathBuf>,
+    /// Directories that did not exist before, the outermost first.
     created: Vec<PathBuf>,
+    /// The outermost of these for each of the two directories, after the directory whose owner it
+    /// gets.
+    heirs: Vec<(PathBuf, PathBuf)>,
     /// Keeps other processes from making the same directory.
     _lock: File,
 }
 
-#[derive(Debug)]
-struct Part {
-    built: PathBuf,
-    path: PathBuf,
-}
-
 impl NewDataDir {
     /// Begins to make a directory, which must not exist or be empty. The log has its place in it,
-    /// unless `wal_dir` is given.
+    /// unless `wal_dir` is given, for which the same holds.
     ///
     /// # Errors
     /// [`Error::Failed`], with the texts of etcdutl if there are files already.
     pub(super) fn begin(data_dir: &Path, wal_dir: Option<&Path>) -> Result<NewDataDir, Error> {
+        let (given, data_dir) = (data_dir, plain(data_dir)?);
         let member = data_dir.join(MEMBER);
-        let outside = wal_dir.filter(|wal_dir| *wal_dir != member.join("wal"));
-        let created = create(data_dir)?;
-        let lock = lock(data_dir)?;
-        let mut new = NewDataDir {
-            data_dir: data_dir.to_owned(),
-            parts: Vec::new(),
-            created,
-            _lock: lock,
+        let wal = wal_dir.map_or_else(|| Ok(member.join("wal")), plain)?;
+        let built_member = data_dir.join(BUILT_MEMBER);
+        let (built_wal, outside) = match wal.strip_prefix(&member) {
+            Ok(inside) => (built_member.join(inside), None),
+            Err(_) => (wal.join(BUILT_WAL), Some(wal.clone())),
         };
-        new.check_is_empty()?;
-        if let Some(wal_dir) = wal_dir.filter(|wal_dir| wal_dir.exists()) {
-            return Err(Error::Failed(format!("wal-dir {wal_dir:?} exists")));
+        let created = create(&data_dir)?;
+        let heir = |dir: &PathBuf| Some((dir.parent()?.to_owned(), dir.clone()));
+        let mut new = NewDataDir {
+            _lock: lock(&data_dir)?,
+            data_dir,
+            built_member,
+            built_wal,
+            wal_dir: outside,
+            unfinished: Vec::new(),
+            heirs: created.first().and_then(heir).into_iter().collect(),
+            created,
+        };
+        if !is_empty(&new.data_dir, &[&new.built_member, &wal]) {
+            let message = format!("data-dir {given:?} not empty or could not be read");
+            return Err(Error::Failed(message));
         }
-        for path in outside.into_iter().chain([&*member]) {
-            let built = with_suffix(path, TEMPORARY);
-            // An earlier attempt may have been killed. The lock says that it is over.
-            remove(&built)?;
-            new.parts.push(Part {
-                built: built.clone(),
-                path: path.to_owned(),
-            });
-            new.created.extend(create(&built)?);
+        if let Some(given) = wal_dir.filter(|_| wal.exists() && !is_empty(&wal, &[&new.built_wal]))
+        {
+            return Err(Error::Failed(format!("wal-dir {given:?} exists")));
+        }
+        new.build_in(new.built_member.clone())?;
+        if new.wal_dir.is_some() {
+            let created = create(&wal)?;
+            let heir = created
+                .first()
+                .map(|dir| (new.data_dir.clone(), dir.clone()));
+            new.heirs.extend(heir);
+            new.created.extend(created);
+            new.build_in(new.built_wal.clone())?;
         }
         Ok(new)
     }
 
-    fn check_is_empty(&self) -> Result<(), Error> {
-        let own = format!("{MEMBER}{TEMPORARY}");
-        let entries =
-            fs::read_dir(&self.data_dir).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-        let is_empty = entries.is_ok_and(|entries| entries.iter().all(|e| e.file_name() == *own));
-        if is_empty {
-            return Ok(());
-        }
-        let data_dir = &self.data_dir;
-        let message = format!("data-dir {data_dir:?} not empty or could not be read");
-        Err(Error::Failed(message))
+    fn build_in(&mut self, dir: PathBuf) -> Result<(), Error> {
+        // An earlier attempt may have been killed. The lock says that it is over.
+        remove(&dir)?;
+        create(&dir)?;
+        self.unfinished.push(dir);
+        Ok(())
     }
 
     /// Where the files of the member are built, except for its log.
     pub(super) fn member(&self) -> &Path {
-        let member = self.parts.last().map(|part| &*part.built);
-        member.unwrap_or(&self.data_dir)
+        &self.built_member
     }
 
     /// Where the log is built. The directory may not exist yet.
-    pub(super) fn wal(&self) -> PathBuf {
-        match self.parts.as_slice() {
-            [wal, _] => wal.built.clone(),
-            _ => self.member().join("wal"),
-        }
+    pub(super) fn wal(&self) -> &Path {
+        &self.built_wal
     }
 
-    /// Gives everything its final name, durably.
+    /// Gives all that is new to the owner of the directory around it. A new directory for the log
+    /// gets the owner of the data directory.
+    ///
+    /// # Errors
+    /// [`Error::Failed`]. The files can be used nevertheless, by the user of this process.
+    pub(super) fn keep_owner(&self) -> Result<(), Error> {
+        let heirs = self.heirs.iter().map(|(model, dir)| (model, dir));
+        let member = (&self.data_dir, &self.built_member);
+        let wal = self.wal_dir.as_ref().map(|dir| (dir, &self.built_wal));
+        for (model, dir) in heirs.chain([member]).chain(wal) {
+            keep_owner(model, dir).map_err(|error| system("chown", dir, &error))?;
+        }
+        Ok(())
+    }
+
+    /// Gives everything its final name, durably. The member comes last.
     ///
     /// # Errors
     /// [`Error::Failed`]: nothing is left then.
     pub(super) fn finish(mut self) -> Result<(), Error> {
-        for Part { built, path } in &mut self.parts {
-            let renamed = sync(built).and_then(|()| fs::rename(&*built, &*path));
-            renamed.map_err(|error| system("rename", built, &error))?;
-            // Until the last part has its name, an error removes those before it.
-            built.clone_from(path);
-            let synced = sync(path.parent().unwrap_or(Path::new("/")));
-            synced.map_err(|error| system("sync", path, &error))?;
+        if let Some(wal_dir) = self.wal_dir.clone() {
+            let built = self.built_wal.clone();
+            let names = names(&built).map_err(|error| system("open", &built, &error))?;
+            for name in names {
+                self.rename(&built.join(&name), wal_dir.join(name))?;
+            }
+            remove(&built)?;
+            sync(&wal_dir)?;
         }
-        for created in &self.created {
-            let synced = sync(created.parent().unwrap_or(Path::new("/")));
-            synced.map_err(|error| system("sync", created, &error))?;
-        }
-        self.parts.clear();
+        sync(&self.built_member)?;
+        self.rename(&self.built_member.clone(), self.data_dir.join(MEMBER))?;
+        sync(&self.data_dir)?;
+        let mut parents = self.created.iter().filter_map(|dir| dir.parent());
+        parents.try_for_each(sync)?;
+        self.unfinished.clear();
         self.created.clear();
+        Ok(())
+    }
+
+    fn rename(&mut self, built: &Path, path: PathBuf) -> Result<(), Error> {
+        fs::rename(built, &path).map_err(|error| system("rename", built, &error))?;
+        self.unfinished.push(path);
         Ok(())
     }
 }
 
 impl Drop for NewDataDir {
     fn drop(&mut self) {
-        for part in &self.parts {
+        for path in &self.unfinished {
             // The error that led here is the one to report.
-            let _ = fs::remove_dir_all(&part.built);
+            let _ = fs::remove_dir_all(path).or_else(|_| fs::remove_file(path));
         }
         for created in self.created.iter().rev() {
             let _ = fs::remove_dir(created);
@@ -132,12 +163,30 @@ impl Drop for NewDataDir {
     }
 }
 
+/// One spelling for a path: absolute, without `.` and without a slash at its end.
+fn plain(path: &Path) -> Result<PathBuf, Error> {
+    let absolute = std::path::absolute(path).map_err(|error| system("open", path, &error))?;
+    Ok(absolute.components().collect())
+}
+
+/// Whether a directory has nothing but these paths, and what a new volume or a server without data
+/// leaves there.
+fn is_empty(dir: &Path, own: &[&PathBuf]) -> bool {
+    let is_harmless = |name: &OsString| {
+        name == LOST_AND_FOUND || name == LOCK_FILE || own.contains(&&dir.join(name))
+    };
+    names(dir).is_ok_and(|names| names.iter().all(is_harmless))
+}
+
+fn names(dir: &Path) -> io::Result<Vec<OsString>> {
+    let entries = fs::read_dir(dir)?;
+    entries.map(|entry| Ok(entry?.file_name())).collect()
+}
+
 /// Creates a directory, and returns those of it and its parents that did not exist, the outermost
 /// first.
 fn create(dir: &Path) -> Result<Vec<PathBuf>, Error> {
-    let missing = dir
-        .ancestors()
-        .take_while(|dir| !dir.as_os_str().is_empty() && !dir.exists());
+    let missing = dir.ancestors().take_while(|dir| !dir.exists());
     let mut missing: Vec<PathBuf> = missing.map(Path::to_owned).collect();
     missing.reverse();
     let created = DirBuilder::new().recursive(true).owner_only().create(dir);
@@ -164,18 +213,7 @@ fn remove(dir: &Path) -> Result<(), Error> {
     }
 }
 
-fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = OsString::from(path);
-    name.push(suffix);
-    name.into()
-}
-
 /// Makes the names in a directory durable.
-fn sync(dir: &Path) -> io::Result<()> {
-    let dir = if dir.as_os_str().is_empty() {
-        Path::new(".")
-    } else {
-        dir
-    };
-    sync_dir(dir)
+fn sync(dir: &Path) -> Result<(), Error> {
+    sync_dir(dir).map_err(|error| system("sync", dir, &error))
 }

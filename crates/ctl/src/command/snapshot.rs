@@ -2,7 +2,9 @@
 
 mod restore;
 mod save;
+mod source;
 mod status;
+mod stopped;
 
 pub(super) use restore::run as restore;
 pub(super) use save::save;

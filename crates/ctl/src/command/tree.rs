@@ -6,7 +6,7 @@ use ferrod_client::Client;
 use super::bytes;
 use crate::Error;
 use crate::cli::Tree;
-use crate::directories::{DirectorySize, Listing, directory, short_name, usage};
+use crate::directories::{DirectorySize, Listing, directory, short_name, usage, usage_of_part};
 use crate::print::size;
 use crate::session::{Session, Timeout};
 
@@ -18,7 +18,6 @@ pub(super) async fn run(args: Tree, session: &mut Session<'_, '_>) -> Result<(),
         return Err(Error::bad_arguments("tree takes at most one directory"));
     }
     let (client, _) = session.client(Timeout::FlagOrEnvironment).await?;
-    let all = usage(&client, &root).await?;
     let name = match root.is_empty() {
         true => "all keys".to_owned(),
         false => short_name(&root, &Bytes::new()),
@@ -26,10 +25,10 @@ pub(super) async fn run(args: Tree, session: &mut Session<'_, '_>) -> Result<(),
     let mut drawing = Drawing {
         client,
         limit: usize::try_from(args.limit).unwrap_or(usize::MAX),
-        lines: vec![labelled(&name, all)],
+        lines: Vec::new(),
         indent: String::new(),
     };
-    drawing.draw(root, args.depth).await?;
+    drawing.directory(name, root, args.depth).await?;
     for line in drawing.lines {
         session.terminal.say(line)?;
     }
@@ -47,19 +46,39 @@ struct Drawing {
 }
 
 impl Drawing {
-    /// Draws the entries of a directory, and so many levels of what is below them.
-    async fn draw(&mut self, parent: Bytes, depth: i64) -> Result<(), Error> {
-        if depth <= 0 {
-            return Ok(());
-        }
+    /// Draws a directory with so many levels below it. Returns its size, which is the sum of its
+    /// entries if they are drawn: an estimate of its own could contradict theirs.
+    async fn directory(
+        &mut self,
+        label: String,
+        name: Bytes,
+        depth: i64,
+    ) -> Result<DirectorySize, Error> {
+        let line = self.lines.len();
+        self.lines.push(String::new());
+        let size = match depth {
+            ..=0 => usage(&self.client, &name).await?,
+            _ => self.entries(&name, depth).await?,
+        };
+        self.lines[line] = labelled(&label, size);
+        Ok(size)
+    }
+
+    /// Draws the entries of a directory, and returns the size of all, also of those beyond the
+    /// limit.
+    async fn entries(&mut self, parent: &Bytes, depth: i64) -> Result<DirectorySize, Error> {
         let client = self.client.clone();
         let mut level = Listing::new(&client, parent.clone());
         let mut next = level.next().await?;
-        let mut shown = 0;
+        let (mut shown, mut total) = (0, DirectorySize::default());
+        // The first key that is not in the total yet. Keys between two directories are measured
+        // together.
+        let mut unmeasured: Option<Bytes> = None;
         while let Some(entry) = next {
             if shown == self.limit {
                 self.lines.push(format!("{}└── …", self.indent));
-                return Ok(());
+                unmeasured.get_or_insert(entry.name);
+                break;
             }
             shown += 1;
             next = level.next().await?;
@@ -67,19 +86,23 @@ impl Drawing {
                 Some(_) => ("├── ", "│   "),
                 None => ("└── ", "    "),
             };
-            let name = short_name(&entry.name, &parent);
+            let label = format!("{}{branch}{}", self.indent, short_name(&entry.name, parent));
             if !entry.is_directory {
-                self.lines.push(format!("{}{branch}{name}", self.indent));
+                self.lines.push(label);
+                unmeasured.get_or_insert(entry.name);
                 continue;
             }
-            let usage = usage(&client, &entry.name).await?;
-            let label = labelled(&name, usage);
-            self.lines.push(format!("{}{branch}{label}", self.indent));
+            if let Some(low) = unmeasured.take() {
+                total.include(usage_of_part(&client, parent, &low, Some(&entry.name)).await?);
+            }
             self.indent.push_str(below);
-            Box::pin(self.draw(entry.name, depth - 1)).await?;
+            total.include(Box::pin(self.directory(label, entry.name, depth - 1)).await?);
             self.indent.truncate(self.indent.len() - below.len());
         }
-        Ok(())
+        if let Some(low) = unmeasured {
+            total.include(usage_of_part(&client, parent, &low, None).await?);
+        }
+        Ok(total)
     }
 }
 

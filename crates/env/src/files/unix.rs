@@ -3,7 +3,8 @@
 use std::fs::{DirBuilder, File, Metadata, OpenOptions};
 use std::io;
 use std::os::unix::fs::{
-    DirBuilderExt as _, FileExt as _, OpenOptionsExt as _, PermissionsExt as _,
+    DirBuilderExt as _, FileExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _,
+    lchown,
 };
 use std::path::Path;
 
@@ -35,6 +36,34 @@ pub(super) fn owner_only_dir(builder: &mut DirBuilder) -> &mut DirBuilder {
 
 pub(super) fn permissions(metadata: &Metadata) -> Option<u32> {
     Some(metadata.permissions().mode() & 0o777)
+}
+
+pub(super) fn keep_owner(model: &Path, path: &Path) -> io::Result<()> {
+    if !rustix::process::geteuid().is_root() {
+        return Ok(());
+    }
+    let model = model.metadata()?;
+    give(path, (model.uid(), model.gid()))
+}
+
+fn give(path: &Path, owner: (u32, u32)) -> io::Result<()> {
+    let give_all = || {
+        let present = path.symlink_metadata()?;
+        // The directory comes last: its new owner could replace what is in it.
+        if present.is_dir() {
+            for entry in path.read_dir()? {
+                give(&entry?.path(), owner)?;
+            }
+        }
+        match (present.uid(), present.gid()) == owner {
+            true => Ok(()),
+            false => lchown(path, Some(owner.0), Some(owner.1)),
+        }
+    };
+    match give_all() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        given => given,
+    }
 }
 
 pub(super) fn open_dir(dir: &Path) -> io::Result<File> {

@@ -38,6 +38,10 @@ pub(super) fn permissions(_: &Metadata) -> Option<u32> {
     None
 }
 
+pub(super) fn keep_owner(_model: &Path, _path: &Path) -> io::Result<()> {
+    Ok(())
+}
+
 pub(super) fn open_dir(dir: &Path) -> io::Result<File> {
     /// Windows opens a directory only with this flag.
     const FILE_FLAG_BACKUP_SEMANTICS: u32 = 0x0200_0000;

@@ -1,8 +1,7 @@
-//! `snapshot restore`: makes the data directory of a new cluster's member from a backup.
+//! `snapshot restore`: makes the data directory of a new cluster's member from a backup, or from
+//! the data directory of a stopped member.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::Read as _;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,12 +12,13 @@ use ferrod_env::RealDisk;
 use ferrod_env::files::DropBehind;
 use ferrod_mvcc::EntryId;
 use ferrod_raftlog::{DurableLog, Identity, WalOptions, mark_newcomer};
-use ferrod_snapshot::{BackupVerifier, Error as BackupError, EtcdDatabase, Imported};
+use ferrod_snapshot::{EtcdDatabase, Imported};
 use serde_json::json;
 
+use super::source::BackupSource;
 use crate::cli::SnapshotRestore;
 use crate::command::new_data_dir::NewDataDir;
-use crate::command::{files, import};
+use crate::command::{checksum, files, import};
 use crate::error::chain;
 use crate::log_line::console;
 use crate::session::Session;
@@ -42,11 +42,11 @@ pub(in crate::command) fn run(
         data_dir => data_dir.into(),
     };
     let wal_dir = Some(Path::new(&args.wal_dir)).filter(|dir| !dir.as_os_str().is_empty());
-    let path = files::existing("open", file)?;
+    let source = BackupSource::find("open", file)?;
     let default_wal_dir = data_dir.join("member").join("wal");
     let shown = |path: &Path| json!(path.to_string_lossy());
     let places = [
-        ("path", shown(path)),
+        ("path", shown(Path::new(file))),
         ("wal-dir", shown(wal_dir.unwrap_or(&default_wal_dir))),
         ("data-dir", shown(&data_dir)),
     ];
@@ -54,11 +54,17 @@ pub(in crate::command) fn run(
     let terminal = &mut *session.terminal;
     terminal.complain(console("restoring snapshot", &places))?;
     let bump = args.bump_revision;
-    let imported = verify_and_copy(path, &new, &args, terminal)?;
+    // The volume of the new member has room, which that for temporary files may lack.
+    let backup = source.into_file(new.member(), terminal)?;
+    let imported = verify_and_copy(backup.path(), &new, &args, terminal)?;
+    drop(backup);
     if bump > 0 {
         report_bump(imported.revision, bump, terminal)?;
     }
     begin_log(&cluster, &new)?;
+    if let Err(error) = new.keep_owner() {
+        terminal.complain(format_args!("Warning: {error}\n"))?;
+    }
     new.finish()?;
     for member in &cluster.members {
         let urls: Vec<&str> = member.peer_urls.iter().map(MemberUrl::as_str).collect();
@@ -84,7 +90,8 @@ fn verify_and_copy(
     let drop_behind = DropBehind::new(path, readers);
     let drop_behind = Arc::new(drop_behind.map_err(|error| files::system("open", path, &error))?);
     let (verified, imported) = std::thread::scope(|scope| {
-        let verifying = (!args.skip_hash_check).then(|| scope.spawn(|| verify(path, &drop_behind)));
+        let verify = || checksum::verify(path, |offset, bytes| drop_behind.on_read(offset, bytes));
+        let verifying = (!args.skip_hash_check).then(|| scope.spawn(verify));
         let imported = import::open(path).and_then(|database| {
             let database = database.with_drop_behind(Arc::clone(&drop_behind));
             copy(database, new, args.bump_revision, terminal)
@@ -115,47 +122,6 @@ fn copy(
         bump,
         terminal,
     )
-}
-
-/// Verifies the checksum at the end of a backup.
-///
-/// # Errors
-/// [`Error::Failed`] in the words of etcdutl, also if there is none: a copy of a running database
-/// may be incomplete.
-fn verify(path: &Path, drop_behind: &DropBehind) -> Result<(), Error> {
-    /// Few enough to be still in the processor's cache when they are hashed.
-    const STEP_BYTES: usize = 128 << 10;
-    let failed = |error| files::system("read", path, &error);
-    let mut file = File::open(path).map_err(|error| files::system("open", path, &error))?;
-    let (mut verifier, mut buffer) = (BackupVerifier::new(), vec![0; STEP_BYTES]);
-    let mut offset = 0;
-    loop {
-        let bytes = file.read(&mut buffer).map_err(failed)?;
-        if bytes == 0 {
-            break;
-        }
-        drop_behind.on_read(offset, bytes as u64);
-        offset += bytes as u64;
-        verifier.feed(&buffer[..bytes]);
-    }
-    verifier.finish().map_err(|error| {
-        Error::Failed(match error {
-            BackupError::NoChecksum { .. } => {
-                "snapshot missing hash but --skip-hash-check=false".to_owned()
-            }
-            BackupError::WrongChecksum { expected, found } => {
-                let (expected, found) = (numbers(&expected), numbers(&found));
-                format!("expected sha256 {expected}, got {found}")
-            }
-            error => error.to_string(),
-        })
-    })
-}
-
-/// Formats bytes like Go.
-fn numbers(bytes: &[u8]) -> String {
-    let numbers: Vec<String> = bytes.iter().map(u8::to_string).collect();
-    format!("[{}]", numbers.join(" "))
 }
 
 /// The members of the new cluster.
@@ -216,7 +182,7 @@ fn begin_log(cluster: &InitialCluster, new: &NewDataDir) -> Result<(), Error> {
         .map(InitialMember::conf_change)
         .collect();
     let (disk, options) = (Arc::new(RealDisk), WalOptions::default());
-    DurableLog::create(disk, &new.wal(), options, identity, &first)
+    DurableLog::create(disk, new.wal(), options, identity, &first)
         .map(drop)
         .map_err(|error| Error::Failed(chain(&error)))
 }

@@ -3,6 +3,7 @@
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use ferrod_client::proto::SnapshotResponse;
 use ferrod_client::{Client, SnapshotStream};
@@ -11,11 +12,12 @@ use ferrod_gotext::{GoDuration, format_size};
 use ferrod_snapshot::BackupVerifier;
 use tokio::time::Instant;
 
-use crate::cli::Plain;
+use super::stopped::CopiedMember;
+use crate::cli::SnapshotSave;
 use crate::interrupt::Interrupt;
 use crate::log_line::{self, LineLevel};
 use crate::session::Session;
-use crate::{Error, Terminal};
+use crate::{Error, Terminal, data_dir};
 
 /// The file is synced after this number of bytes. If a member runs on this machine, a large sync at
 /// the end would delay it.
@@ -23,7 +25,7 @@ const SYNC_BYTES: u64 = 8 << 20;
 
 /// Writes to a file beside the given one, and renames it when the backup is complete and verified.
 pub(in crate::command) async fn save(
-    args: Plain,
+    args: SnapshotSave,
     session: &mut Session<'_, '_>,
 ) -> Result<(), Error> {
     let [path] = &args.words[..] else {
@@ -31,6 +33,16 @@ pub(in crate::command) async fn save(
         return Err(Error::bad_arguments(message));
     };
     let path = PathBuf::from(path);
+    if path.is_dir() || path.to_string_lossy().ends_with(std::path::is_separator) {
+        let message = format!("{} is a directory: name a file", path.display());
+        return Err(Error::Interrupted(message));
+    }
+    if !args.data_dir.is_empty() {
+        return save_stopped(&args, &path, session.terminal);
+    }
+    if !args.wal_dir.is_empty() {
+        return Err(Error::bad_arguments("--wal-dir needs --data-dir"));
+    }
     let settings = session.settings(&[])?.discovered().await?;
     let [endpoint] = &settings.endpoints[..] else {
         let endpoints = settings.endpoints.join(" ");
@@ -40,14 +52,17 @@ pub(in crate::command) async fn save(
     };
     // As in etcdctl, the login is a part of the backup, so it has no exit code of its own.
     let client = settings.connect_to(endpoint).await;
-    let client = client.map_err(|error| Error::Interrupted(error.to_string()))?;
+    let client = client.map_err(|error| Error::Interrupted(error.with_cause()))?;
     let mut interrupt = Interrupt::new()?;
     let saving = Saving {
         endpoint,
         path: &path,
+        patience: settings.timeout,
         terminal: &mut *session.terminal,
     };
     let version = tokio::select! {
+        // If both time limits are the same, this one knows the reason.
+        biased;
         saved = saving.run(&client) => saved?,
         // As in etcdctl, the default does not apply, because a backup may take long.
         () = after(settings.given_timeout) => {
@@ -64,7 +79,23 @@ pub(in crate::command) async fn save(
     Ok(())
 }
 
-async fn after(limit: Option<std::time::Duration>) {
+fn save_stopped(
+    args: &SnapshotSave,
+    path: &Path,
+    terminal: &mut Terminal<'_>,
+) -> Result<(), Error> {
+    let given = Path::new(&args.data_dir);
+    let dir = data_dir::meant_by(given).ok_or_else(|| Error::Failed(data_dir::not_ours(given)))?;
+    let wal_dir = Some(Path::new(&args.wal_dir)).filter(|_| !args.wal_dir.is_empty());
+    let mut part = PartFile::create(path)?;
+    let member = CopiedMember::read(&dir, wal_dir, directory_of(path), terminal)?;
+    member.back_up(|piece| part.file.write_all(piece).map_err(unwritten))?;
+    part.file.sync_all().map_err(unsynced)?;
+    part.rename(path)?;
+    Ok(terminal.say(format_args!("Snapshot saved at {}", path.display()))?)
+}
+
+async fn after(limit: Option<Duration>) {
     match limit {
         Some(limit) => tokio::time::sleep(limit).await,
         None => std::future::pending().await,
@@ -74,6 +105,8 @@ async fn after(limit: Option<std::time::Duration>) {
 struct Saving<'s, 't> {
     endpoint: &'s str,
     path: &'s Path,
+    /// Limit of the time until the member begins to answer.
+    patience: Duration,
     terminal: &'s mut Terminal<'t>,
 }
 
@@ -84,7 +117,10 @@ impl Saving<'_, '_> {
         let part_path = part.path.display().to_string();
         self.log("created temporary db file", &[("path", &part_path)])?;
         let began = Instant::now();
-        let mut responses = client.snapshot().await.map_err(refused)?;
+        let mut responses = client
+            .snapshot_within(self.patience)
+            .await
+            .map_err(refused)?;
         let first = responses.next().await.map_err(refused)?;
         let first = first.unwrap_or_default();
         let version = first.version.clone();
@@ -147,6 +183,11 @@ impl Saving<'_, '_> {
 fn refused(error: ferrod_client::Error) -> Error {
     Error::Interrupted(match error.api() {
         Some(error) => format!("rpc error: code = {:?} desc = {error}", error.wire_code()),
+        None if matches!(error, ferrod_client::Error::DeadlineExceeded { .. }) => {
+            let silence = || "the member does not answer".to_owned();
+            let cause = error.last_failure().unwrap_or_else(silence);
+            format!("could not write snapshot: {error}: {cause}")
+        }
         None => error.to_string(),
     })
 }
@@ -191,7 +232,7 @@ impl PartFile {
     }
 
     fn rename(self, path: &Path) -> Result<(), Error> {
-        let renamed = fs::rename(&self.path, path).and_then(|()| sync_directory(path));
+        let renamed = fs::rename(&self.path, path).and_then(|()| sync_dir(directory_of(path)));
         renamed.map_err(|error| {
             let (from, to, reason) = (self.path.display(), path.display(), reason(&error));
             Error::Interrupted(format!(
@@ -232,12 +273,11 @@ fn reason(error: &io::Error) -> String {
     text.to_lowercase()
 }
 
-/// Makes the name of a file durable.
-fn sync_directory(path: &Path) -> io::Result<()> {
+fn directory_of(path: &Path) -> &Path {
     let parent = path
         .parent()
         .filter(|parent| !parent.as_os_str().is_empty());
-    sync_dir(parent.unwrap_or(Path::new(".")))
+    parent.unwrap_or(Path::new("."))
 }
 
 #[cfg(test)]

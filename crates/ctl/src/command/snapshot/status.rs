@@ -6,9 +6,10 @@ use ferrod_bolt::{Bucket, Database, Error as Unreadable};
 use ferrod_gotext::quote;
 use ferrod_mvcc::KeyValue;
 
+use super::source::BackupSource;
 use crate::Error;
 use crate::cli::Plain;
-use crate::command::files;
+use crate::command::{checksum, files, import};
 use crate::print::{Format, SnapshotStatus, Style};
 use crate::session::Session;
 
@@ -21,14 +22,24 @@ pub(in crate::command) fn run(args: Plain, session: &mut Session<'_, '_>) -> Res
         let message = "snapshot status requires exactly one argument";
         return Err(Error::bad_arguments(message));
     };
-    let path = files::existing("stat", file)?;
+    let source = BackupSource::find("stat", file)?;
     let style = Style {
         format: Format::parse(&session.flags.write_out)?,
         hex: false,
         value_only: false,
     };
+    let backup = source.into_file(&std::env::temp_dir(), session.terminal)?;
+    let path = backup.path();
     let database = Database::open(path).map_err(|error| files::unreadable(path, &error))?;
     let status = status(&database).map_err(Error::Failed)?;
+    // Everything that a restore refuses is refused here too.
+    drop(database);
+    import::open(path)?;
+    if !checksum::verify_if_present(path)? {
+        session.terminal.complain(
+            "Warning: the file has no checksum: it is a copy of a database, or cut off. A restore needs --skip-hash-check\n",
+        )?;
+    }
     session.show(&status, &style)
 }
 
