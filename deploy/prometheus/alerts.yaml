@@ -87,13 +87,19 @@ groups:
           summary: "{{ $labels.instance }} cannot use a renewed certificate"
           description: It continues with the old one until that expires. Its log has the reason.
       - alert: FerrodNoRecentBackup
-        # Only the leader writes backups. Choose twice your --backup-interval.
-        expr: time() - (max by (job) (ferrod_backup_last_success_timestamp_seconds) > 0) > 2 * 86400
+        # Only the leader writes backups. For both times, choose twice your --backup-interval. The second part is for a cluster
+        # that has never written one. Remove this alert if you make backups in another way.
+        expr: >-
+          time() - (max by (job) (ferrod_backup_last_success_timestamp_seconds) > 0) > 2 * 86400
+          or (max by (job) (ferrod_backup_last_success_timestamp_seconds) == 0
+          and max by (job) (ferrod_backup_last_success_timestamp_seconds offset 2d))
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The newest backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old
-          description: The log of the leader has the reason, as "failed to write a backup".
+          summary: >-
+            {{ if $value }}The newest backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old
+            {{- else }}{{ $labels.job }} has no backup{{ end }}
+          description: The log of the leader has the reason, as "failed to write a backup". Without --backup-dir there are none.
       - alert: FerrodBackupFails
         expr: increase(ferrod_backup_failures_total[1h]) > 3
         labels: {severity: warning}

@@ -2,7 +2,7 @@
 rule_files: [alerts.yaml]
 evaluation_interval: 5m
 tests:
-  # A healthy cluster, which has not been told to write backups and has no certificates.
+  # A new, healthy cluster, which has no backup yet and no certificates.
   - interval: 1m
     input_series:
       - {series: 'up{job="ferrod", instance="m1"}', values: 1x60}
@@ -43,7 +43,22 @@ tests:
           - exp_labels: {job: ferrod, severity: warning}
             exp_annotations:
               summary: The newest backup of ferrod is 2d 1h 0m 0s old
-              description: The log of the leader has the reason, as "failed to write a backup".
+              description: The log of the leader has the reason, as "failed to write a backup". Without --backup-dir there are none.
+
+  # One cluster never writes a backup, and another writes its first one after 49 hours.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_backup_last_success_timestamp_seconds{job="ferrod", instance="m1"}', values: 0x3100}
+      - {series: 'ferrod_backup_last_success_timestamp_seconds{job="ferrod-2", instance="m1"}', values: 0x2940 176400x160}
+    alert_rule_test:
+      - {alertname: FerrodNoRecentBackup, eval_time: 47h, exp_alerts: []}
+      - alertname: FerrodNoRecentBackup
+        eval_time: 50h
+        exp_alerts:
+          - exp_labels: {job: ferrod, severity: warning}
+            exp_annotations:
+              summary: ferrod has no backup
+              description: The log of the leader has the reason, as "failed to write a backup". Without --backup-dir there are none.
 
   # m1 looked at its files between the copies of certificate and key. m2 got the wrong key.
   - interval: 1m
