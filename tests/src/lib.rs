@@ -55,6 +55,7 @@ pub mod stopping;
 pub mod three_members;
 pub mod tls;
 pub mod transport;
+pub mod tools;
 pub mod unix_sockets;
 pub mod upgrade;
 pub mod upkeep;

@@ -9,10 +9,11 @@ use ferrod_tests::harness::{Program, Setup};
 use ferrod_tests::{
     answers, authorization, backups, bad_input, corruption_check, crash, damage, dashboard,
     directories, discovery, failover, gateway, large_responses, life_cycle, limits, locks, metrics,
-    operation, proxies, starting, stopping, three_members, tls, unix_sockets, upgrade, upkeep,
+    operation, proxies, starting, stopping, three_members, tls, tools, unix_sockets, upgrade, upkeep,
 };
 
 const FERROD: &str = env!("CARGO_BIN_EXE_ferrod-under-test");
+const FERROCTL: &str = env!("CARGO_BIN_EXE_ferroctl-under-test");
 
 /// covers: P-01, P-KV-01, P-KV-03, P-KV-04
 #[test]
@@ -109,6 +110,31 @@ fn only_administrators_have_passwords_hashed() {
 #[test]
 fn the_leader_writes_backups() {
     backups::written_by_the_leader(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn tools_back_up_a_stopped_member() {
+    tools::of_stopped_member(FERROD.as_ref(), FERROCTL.as_ref()).unwrap();
+}
+
+#[test]
+fn tools_back_up_a_member_without_majority() {
+    tools::of_last_survivor(FERROD.as_ref(), FERROCTL.as_ref()).unwrap();
+}
+
+#[test]
+fn tools_work_on_volumes_of_another_user() {
+    tools::on_volumes(FERROD.as_ref(), FERROCTL.as_ref()).unwrap();
+}
+
+#[test]
+fn tools_show_sums_that_add_up() {
+    tools::tree_adds_up(FERROD.as_ref(), FERROCTL.as_ref()).unwrap();
+}
+
+#[test]
+fn tools_and_logs_say_why_tls_is_refused() {
+    tools::tls_refusals(FERROD.as_ref(), FERROCTL.as_ref()).unwrap();
 }
 
 /// covers: P-B-03
@@ -398,6 +424,12 @@ fn a_gateway_connects_clients_with_members_that_run() {
 #[test]
 fn a_proxy_changes_nothing_but_the_namespace() {
     proxies::grpc_proxy(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn settings_of_a_proxy_protect_or_are_refused() {
+    proxies::refuses_useless_settings(FERROD.as_ref()).unwrap();
+    proxies::applies_its_settings(FERROD.as_ref()).unwrap();
 }
 
 #[test]
