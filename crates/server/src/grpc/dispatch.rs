@@ -97,10 +97,10 @@ pub(super) fn call(
     call.compresses =
         call.options.encoding == Encoding::Gzip && matches!(body, RequestBody::Network(_));
     Either::Right(async move {
-        if engine.held_calls.holds(rpc)
+        if call.worker.engine.held_calls.holds(rpc)
             && let Err(stopped) = Box::pin(wait_until_ready(&call.worker)).await
         {
-            return finish(&engine, rpc, began, record, Err(stopped));
+            return finish(&call, record, Err(stopped));
         }
         let answered = match call.authorize().await {
             Ok(()) => {
