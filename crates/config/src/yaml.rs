@@ -37,10 +37,17 @@ pub(crate) enum Error {
     Key { line: usize },
     #[error("line {line}: more than {DEPTH_MAX} levels")]
     Depth { line: usize },
+    #[error("line {line}: document contains excessive aliasing")]
+    Aliasing { line: usize },
 }
 
-/// Limit of nesting, which protects the stack.
+/// Limit of nesting, also through aliases, which protects the stack.
 const DEPTH_MAX: usize = 100;
+
+/// Limit of the bytes that merges and aliases of texts copy. Each copy can be as long as the file.
+const COPIED_BYTES_MAX: usize = 8 << 20;
+/// What a merged mapping, and each of its entries, counts for besides the key.
+const ENTRY_BYTES: usize = 32;
 
 /// Parses the first document of a text. An empty text is [`YamlValue::Null`].
 pub(crate) fn parse(text: &str) -> Result<Rc<YamlValue>, Error> {
@@ -61,8 +68,9 @@ pub(crate) fn parse(text: &str) -> Result<Rc<YamlValue>, Error> {
 struct Builder {
     /// Lists and mappings that are not complete, outermost first.
     open: Vec<Open>,
-    /// Values that aliases can refer to.
-    anchors: HashMap<usize, Rc<YamlValue>>,
+    /// Values that aliases can refer to, each with the number of levels in it.
+    anchors: HashMap<usize, (Rc<YamlValue>, usize)>,
+    copied_bytes: usize,
     root: Option<Rc<YamlValue>>,
     line: usize,
 }
@@ -70,6 +78,8 @@ struct Builder {
 struct Open {
     anchor: usize,
     content: Content,
+    /// The levels in its deepest value.
+    levels: usize,
 }
 
 enum Content {
@@ -94,7 +104,7 @@ impl Builder {
                 if is_plain && text == "<<" && self.expects_key() {
                     return self.set_key(Key::Merge);
                 }
-                self.add(anchor, scalar(&text, is_plain, tag.as_deref()))
+                self.add(anchor, scalar(&text, is_plain, tag.as_deref()), 0)
             }
             Event::SequenceStart(anchor, _) => self.begin(anchor, Content::List(Vec::new())),
             Event::MappingStart(anchor, _) => {
@@ -102,12 +112,16 @@ impl Builder {
                 self.begin(anchor, Content::Section { entries, key: None })
             }
             Event::SequenceEnd | Event::MappingEnd => match self.open.pop() {
-                Some(Open { anchor, content }) => self.add(anchor, content.finish()),
+                Some(open) => self.add(open.anchor, open.content.finish(), open.levels + 1),
                 None => Ok(()),
             },
             Event::Alias(anchor) => {
-                let node = self.anchors.get(&anchor).cloned();
-                self.place(node.unwrap_or_else(|| Rc::new(YamlValue::Null)))
+                let found = self.anchors.get(&anchor).cloned();
+                let (node, levels) = found.unwrap_or_else(|| (Rc::new(YamlValue::Null), 0));
+                if let YamlValue::Text(text) = &*node {
+                    self.copied_bytes += text.len();
+                }
+                self.place(node, levels)
             }
             Event::Nothing
             | Event::StreamStart
@@ -121,22 +135,37 @@ impl Builder {
         if self.open.len() == DEPTH_MAX {
             return Err(Error::Depth { line: self.line });
         }
-        self.open.push(Open { anchor, content });
+        self.open.push(Open {
+            anchor,
+            content,
+            levels: 0,
+        });
         Ok(())
     }
 
-    fn add(&mut self, anchor: usize, node: YamlValue) -> Result<(), Error> {
+    fn add(&mut self, anchor: usize, node: YamlValue, levels: usize) -> Result<(), Error> {
         let node = Rc::new(node);
         // The parser uses 0 for "no anchor".
         if anchor != 0 {
-            self.anchors.insert(anchor, Rc::clone(&node));
+            self.anchors.insert(anchor, (Rc::clone(&node), levels));
         }
-        self.place(node)
+        self.place(node, levels)
     }
 
     fn expects_key(&self) -> bool {
         let content = self.open.last().map(|open| &open.content);
         matches!(content, Some(Content::Section { key: None, .. }))
+    }
+
+    fn expects_merge(&self) -> bool {
+        let content = self.open.last().map(|open| &open.content);
+        matches!(
+            content,
+            Some(Content::Section {
+                key: Some(Key::Merge),
+                ..
+            })
+        )
     }
 
     fn set_key(&mut self, new: Key) -> Result<(), Error> {
@@ -151,12 +180,25 @@ impl Builder {
     }
 
     /// Adds a complete value to the innermost list or mapping.
-    fn place(&mut self, node: Rc<YamlValue>) -> Result<(), Error> {
+    fn place(&mut self, node: Rc<YamlValue>, mut levels: usize) -> Result<(), Error> {
         let line = self.line;
+        if self.expects_merge() {
+            self.copied_bytes += merged_bytes(&node);
+            // Only the values in its mappings stay.
+            let outer = if let YamlValue::List(_) = *node { 2 } else { 1 };
+            levels = levels.saturating_sub(outer);
+        }
+        if self.copied_bytes > COPIED_BYTES_MAX {
+            return Err(Error::Aliasing { line });
+        }
+        if self.open.len() + levels > DEPTH_MAX {
+            return Err(Error::Depth { line });
+        }
         let Some(open) = self.open.last_mut() else {
             self.root = Some(node);
             return Ok(());
         };
+        open.levels = open.levels.max(levels);
         match &mut open.content {
             Content::List(items) => items.push(node),
             Content::Section { entries, key } => match key.take() {
@@ -201,6 +243,24 @@ fn merge(entries: &mut Section, node: &YamlValue) -> Option<()> {
         }),
         _ => None,
     }
+}
+
+/// The bytes that a merge copies, or some number above [`COPIED_BYTES_MAX`].
+fn merged_bytes(node: &YamlValue) -> usize {
+    let mappings = match node {
+        YamlValue::List(items) => items.iter().map(|item| &**item).collect(),
+        node => vec![node],
+    };
+    let mut bytes = ENTRY_BYTES * mappings.len();
+    for mapping in mappings {
+        if let YamlValue::Section(entries) = mapping
+            && bytes <= COPIED_BYTES_MAX
+        {
+            let entries = entries.keys().map(|key| ENTRY_BYTES + key.len());
+            bytes += entries.sum::<usize>();
+        }
+    }
+    bytes
 }
 
 /// Decides the type of a scalar.

@@ -118,6 +118,36 @@ fn aliases_and_nesting_are_limited() {
 }
 
 #[test]
+fn aliases_count_for_the_depth() {
+    let chain = |count: usize, link: fn(usize) -> String| {
+        let links = (1..count).map(|n| format!("a{n}: &a{n} {}\n", link(n - 1)));
+        parse(&format!("a0: &a0 {{x: 1}}\n{}", links.collect::<String>())).map(drop)
+    };
+    let nested = |before| format!("[*a{before}]");
+    assert_eq!(chain(99, nested), Ok(()));
+    assert_eq!(chain(100_000, nested), Err(Error::Depth { line: 100 }));
+    // A merge adds no level.
+    assert_eq!(chain(1000, |n| format!("{{<<: *a{n}}}")), Ok(()));
+    assert_eq!(chain(1000, |n| format!("{{<<: [*a{n}]}}")), Ok(()));
+}
+
+#[test]
+fn what_merges_and_aliases_copy_is_limited() {
+    let entries: String = (0..3000).map(|n| format!("k{n}: 1, ")).collect();
+    let (long, many) = ("x".repeat(50_000), "*a, ".repeat(3000));
+    for text in [
+        format!("a: &a {{{entries}}}\nb:\n{}", "  <<: *a\n".repeat(3000)),
+        format!("a: &a {{{entries}}}\nb: {{<<: [{many}]}}"),
+        format!("a: &a {{}}\nl: &l [{many}]\n{}", "<<: *l\n".repeat(3000)),
+        format!("a: &a {long}\nb: [{many}]"),
+        format!("a: &a {long}\nb:\n{}", "- *a : 1\n".repeat(3000)),
+    ] {
+        let parsed = parse(&text).map(drop);
+        assert!(matches!(parsed, Err(Error::Aliasing { .. })), "{parsed:?}");
+    }
+}
+
+#[test]
 fn numbers_become_texts_as_in_go() {
     for (word, text) in [
         ("1_000", "1000"),
