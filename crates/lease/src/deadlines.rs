@@ -8,16 +8,17 @@
 //! Guarantees: [`Deadlines::expired`] never returns a lease before its time to live has passed
 //! since its grant, its last renewal or (plus the extension) the promotion. A renewal takes one
 //! hash lookup. A lease that was returned and not revoked is returned again after
-//! [`ExpiryOptions::retry`].
+//! [`ExpiryOptions::retry`]. A [`dated`] lease counts from its stamp instead of the promotion, so
+//! for it this holds as far as the clocks of the leaders agree.
 
 mod spread;
 #[cfg(test)]
 mod tests;
 mod timer_queue;
 
-use crate::{Grant, LeaseId, Ttl};
+use crate::{Grant, LeaseId, Ttl, dated};
 use spread::Spread;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 use timer_queue::{Timer, TimerQueue};
 
@@ -93,6 +94,10 @@ pub struct Deadlines {
     checkpoints: TimerQueue,
     /// Number of checkpoint ids that were assigned.
     checkpoint_ids: u64,
+    /// The time of the promotion since 1970, if this leader knows dated leases.
+    promoted_on: Option<Duration>,
+    /// The dated leases whose end is not in the log.
+    unstamped: BTreeSet<LeaseId>,
 }
 
 #[derive(Debug)]
@@ -129,6 +134,17 @@ impl Deadlines {
             expiries: TimerQueue::default(),
             checkpoints: TimerQueue::default(),
             checkpoint_ids: 0,
+            promoted_on: None,
+            unstamped: BTreeSet::new(),
+        }
+    }
+
+    /// Lets [`dated`] leases keep their ends. `wall` is the time of the promotion since 1970.
+    #[must_use]
+    pub fn with_dates(self, wall: Duration) -> Deadlines {
+        Deadlines {
+            promoted_on: Some(wall),
+            ..self
         }
     }
 
@@ -144,9 +160,13 @@ impl Deadlines {
             if self.leases.contains_key(&id) {
                 continue;
             }
-            let mut remaining = checkpoint.unwrap_or(ttl).duration();
+            let stamped = checkpoint.and_then(|stamp| self.left_by_stamp(id, ttl, stamp));
+            if stamped.is_none() {
+                self.unstamp(id);
+            }
+            let mut remaining = stamped.unwrap_or(checkpoint.unwrap_or(ttl).duration());
             if let Some(spread) = &mut self.spread {
-                remaining = Duration::from_secs(spread.place(remaining.as_secs()));
+                remaining = Duration::from_secs(spread.place(rounded_up(remaining)));
             }
             let at = self.loaded_from + remaining;
             let in_log = checkpoint.map(|_| next_id(&mut self.checkpoint_ids));
@@ -157,6 +177,15 @@ impl Deadlines {
     /// Adds a lease, because its grant was applied.
     pub fn grant(&mut self, id: LeaseId, ttl: Ttl, now: Duration) {
         self.set(id, ttl, now, now + ttl.duration());
+        self.unstamp(id);
+    }
+
+    /// Notes that a lease has no stamp in the log, because its checkpoint was cleared. If it is a
+    /// dated one, [`Deadlines::stamps_due`] returns it.
+    pub fn unstamp(&mut self, id: LeaseId) {
+        if self.promoted_on.is_some() && dated::is_dated(id) {
+            self.unstamped.insert(id);
+        }
     }
 
     /// Removes a lease, because its revocation was applied. Unknown ids are ignored.
@@ -243,12 +272,16 @@ impl Deadlines {
                 .checkpoints
                 .next(now, &mut budget, &mut self.leases, |l| &mut l.checkpoint);
             let Some((id, lease)) = next else { break };
+            // A stamp says more.
+            if self.promoted_on.is_some() && dated::is_dated(id) {
+                continue;
+            }
             let left = lease.at.saturating_sub(now);
             if left > interval {
                 self.checkpoints
                     .set(&mut lease.checkpoint, id, now + interval);
             }
-            let left_seconds = left.as_secs() + u64::from(left.subsec_nanos() > 0);
+            let left_seconds = rounded_up(left);
             if left_seconds > 0 && left_seconds < lease.ttl.duration().as_secs() {
                 let seconds = i64::try_from(left_seconds).expect("below a time to live");
                 let remaining = Ttl::new(seconds, 0).expect("below a time to live");
@@ -257,6 +290,37 @@ impl Deadlines {
             }
         }
         due
+    }
+
+    /// Returns the stamps to write now, at most `max`. `wall` is the time since 1970. They are
+    /// checkpoints, so propose them like those of [`Deadlines::checkpoints_due`].
+    pub fn stamps_due(&mut self, now: Duration, wall: Duration, max: usize) -> Vec<Checkpoint> {
+        let mut due = Vec::new();
+        while due.len() < max
+            && let Some(id) = self.unstamped.pop_first()
+        {
+            let Some(lease) = self.leases.get_mut(&id) else {
+                continue;
+            };
+            let left = lease.at.saturating_sub(now).min(lease.ttl.duration());
+            let end = rounded_up(wall + left).cast_signed();
+            if let Some(remaining) = dated::stamp(id, lease.ttl, end) {
+                lease.in_log = Some(next_id(&mut self.checkpoint_ids));
+                due.push(Checkpoint { id, remaining });
+            }
+        }
+        due
+    }
+
+    /// The time that a dated lease had left at the promotion; `None` if this is no stamp.
+    fn left_by_stamp(&self, id: LeaseId, ttl: Ttl, stamp: Ttl) -> Option<Duration> {
+        let wall = self.promoted_on?;
+        let left = dated::remaining(id, ttl, stamp, wall.as_secs().cast_signed())?;
+        let fraction = Duration::new(0, wall.subsec_nanos());
+        Some(match left < ttl {
+            true => left.duration().saturating_sub(fraction),
+            false => ttl.duration(),
+        })
     }
 
     /// Returns all leases, with the soonest deadline first. This sorts all of them.
@@ -298,6 +362,10 @@ impl Deadlines {
         }
         lease
     }
+}
+
+fn rounded_up(span: Duration) -> u64 {
+    span.as_secs() + u64::from(span.subsec_nanos() > 0)
 }
 
 fn next_id(ids: &mut u64) -> CheckpointId {

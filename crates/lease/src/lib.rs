@@ -37,6 +37,7 @@
 //! ```
 
 mod compat;
+pub mod dated;
 mod deadlines;
 mod error;
 mod lease_id;

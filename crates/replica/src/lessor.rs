@@ -4,14 +4,17 @@
 //! gives each lease its full time again, or the remaining time that was recorded last. When it
 //! loses the leadership, it drops all deadlines immediately.
 
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
 
-use ferrod_env::{Mutant, mutated};
+use ferrod_env::{Clock, Mutant, mutated};
 use ferrod_lease::{Checkpoint, CheckpointId, Deadlines, ExpiryOptions, LeaseId, Renewal};
 use ferrod_node::{Role, SoftState, Term};
-use ferrod_store::{Effect, SharedLeases};
+use ferrod_store::{ApplyResult, Effect, SharedLeases};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+
+use crate::lease_ends::LeaseEnds;
 
 /// Number of leases that a new leader loads at a time.
 const LOAD_SLICE: usize = 10_000;
@@ -38,6 +41,9 @@ pub struct Lessor {
     phase: Mutex<LeaderPhase>,
     /// Signals that a lease was removed, or the leadership has changed.
     revoked: Notify,
+    /// Tells the time of day for dated leases.
+    clock: Option<Arc<dyn Clock>>,
+    ends: Mutex<LeaseEnds>,
 }
 
 /// Whether this member leads, and has deadlines.
@@ -69,7 +75,33 @@ impl Lessor {
             options,
             phase,
             revoked: Notify::new(),
+            clock: None,
+            ends: Mutex::default(),
         }
+    }
+
+    /// Lets [`dated`](ferrod_lease::dated) leases keep their ends by this clock's time of day.
+    #[must_use]
+    pub fn with_dates(self, clock: Arc<dyn Clock>) -> Lessor {
+        let clock = Some(clock);
+        Lessor { clock, ..self }
+    }
+
+    fn wall(&self) -> Option<Duration> {
+        self.clock.as_ref()?.wall().duration_since(UNIX_EPOCH).ok()
+    }
+
+    /// Remembers the revision at which an entry has ended a dated lease, if it has.
+    pub(crate) fn note_end(&self, applied: &ApplyResult) {
+        if let Some((id, revision)) = LeaseEnds::end_in(applied) {
+            self.ends.lock().add(id, revision);
+        }
+    }
+
+    /// Whether the end of a dated lease has deleted keys at this revision. `None` if it has not
+    /// ended lately, while this member ran.
+    pub fn has_ended_at(&self, id: LeaseId, revision: i64) -> Option<bool> {
+        self.ends.lock().was_at(id, revision)
     }
 
     /// Reports the leader. Call this in order with the entries.
@@ -94,7 +126,10 @@ impl Lessor {
         if matches!(*phase, LeaderPhase::Elected(term) if term == began) {
             let count = self.leases.read().len();
             let deadlines = Deadlines::promote(count, now, self.extension, self.options);
-            let deadlines = Box::new(deadlines);
+            let deadlines = Box::new(match self.wall() {
+                Some(wall) => deadlines.with_dates(wall),
+                None => deadlines,
+            });
             *phase = LeaderPhase::Leading {
                 term: began,
                 deadlines,
@@ -109,8 +144,11 @@ impl Lessor {
             match effect {
                 Effect::Granted(id, ttl) => deadlines.grant(*id, *ttl, now),
                 Effect::Revoked(id) => deadlines.revoke(*id),
-                Effect::Checkpointed(_)
-                | Effect::AlarmRaised(_)
+                Effect::Checkpointed(all) => {
+                    let cleared = all.iter().filter(|(_, remaining)| remaining.is_none());
+                    cleared.for_each(|(id, _)| deadlines.unstamp(*id));
+                }
+                Effect::AlarmRaised(_)
                 | Effect::AlarmCleared(_)
                 | Effect::Cluster
                 | Effect::Auth(_) => {}
@@ -184,7 +222,10 @@ impl Lessor {
         else {
             return 0;
         };
-        let due = deadlines.checkpoints_due(now, max);
+        let mut due = deadlines.checkpoints_due(now, max);
+        if let Some(wall) = self.wall() {
+            due.extend(deadlines.stamps_due(now, wall, max - due.len()));
+        }
         let count = due.len();
         if count > 0 {
             offer(*term, due);

@@ -28,6 +28,7 @@
 
 mod completions;
 mod conf_changes;
+mod lease_ends;
 mod lessor;
 mod operation;
 mod pending_requests;

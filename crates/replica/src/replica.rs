@@ -338,6 +338,7 @@ impl Replica {
         }
         let durations = &self.parts.metrics.server.apply_duration_seconds;
         durations.observe(operation, success, took.as_secs_f64());
+        self.parts.lessor.note_end(&applied);
         match &applied.effect {
             Some(Effect::Auth(tokens)) => self.note_users(tokens.as_ref()),
             Some(effect) => self.parts.lessor.on_applied(effect, self.parts.clock.now()),

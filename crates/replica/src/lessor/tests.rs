@@ -98,6 +98,55 @@ fn a_renewal_wants_the_record_cleared_before_anyone_hears_of_it() {
     assert_eq!(left, Some(1000 + EXTENSION as i64));
 }
 
+/// covers: P-L-01, P-L-03
+#[test]
+fn a_dated_lease_keeps_its_end_and_its_renewal() {
+    const START: u64 = 1_800_000_000;
+    let leases: SharedLeases = Arc::new(RwLock::new(Leases::new()));
+    let clock = Arc::new(Calendar(Mutex::default()));
+    let set_day = |now: u64| *clock.0.lock() = at(START + now);
+    let leader = |term, now| {
+        set_day(now);
+        let leader = lessor(&leases).with_dates(clock.clone());
+        lead(&leader, term, now);
+        leader
+    };
+    let ttl = Ttl::new(20, 1).unwrap();
+    let id = ferrod_lease::dated::new_id(7, ttl, START as i64, false);
+    let first = leader(2, 0);
+    leases.write().grant(id, ttl).unwrap();
+    first.on_applied(&Effect::Granted(id, ttl), at(0));
+    assert_eq!(record(&first, &leases, 0), [(2, 21)]);
+    // A leader that does not know stamps is not early.
+    let older = lessor(&leases);
+    lead(&older, 3, 5);
+    assert_eq!(older.remaining(id, at(5)), Some(22));
+
+    let second = leader(4, 12);
+    assert_eq!(second.remaining(id, at(12)), Some(9));
+    assert_eq!(record(&second, &leases, 12), []);
+    assert!(second.renew(id, at(12)).1.is_some());
+    leases.write().checkpoint(id, None).unwrap();
+    second.on_applied(&Effect::Checkpointed(vec![(id, None)]), at(12));
+    assert_eq!(record(&second, &leases, 12), [(4, 33)]);
+    assert_eq!(leader(5, 30).remaining(id, at(30)), Some(3));
+    let after_outage = leader(6, 200);
+    assert_eq!(after_outage.expired(at(201), 9), Some((Term(6), vec![id])));
+}
+
+/// A clock that has only the time since 1970.
+struct Calendar(Mutex<Duration>);
+
+impl Clock for Calendar {
+    fn now(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    fn wall(&self) -> std::time::SystemTime {
+        UNIX_EPOCH + *self.0.lock()
+    }
+}
+
 ///
 #[test]
 fn who_does_not_lead_records_nothing() {
