@@ -60,7 +60,8 @@ const ARROWS: &[(&str, &[&str])] = &[
             // `snapshot restore` and `migrate` need them: the ids of a new cluster, and a check
             // that the server can open the result.
             "config", "store",
-            // `debug wal-dump` needs it to read the log from the real disk.
+            // `migrate` grants the leases for the TTLs of the v2 API.
+            "lease", // `debug wal-dump` needs it to read the log from the real disk.
             "env",
         ],
     ),
