@@ -67,7 +67,7 @@ pub(crate) fn console(msg: &str, fields: &[(&str, serde_json::Value)]) -> String
     format!("{time}\tinfo\tctl\t{msg}\t{{{}}}\n", fields.join(", "))
 }
 
-fn now() -> SystemTime {
+pub(crate) fn now() -> SystemTime {
     #[expect(
         clippy::disallowed_methods,
         reason = "a log line carries the time of day"

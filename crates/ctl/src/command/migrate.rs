@@ -9,6 +9,7 @@ mod membership;
 mod owner;
 mod storage_version;
 mod unapplied;
+mod v2_keys;
 
 use std::fs;
 use std::io;
@@ -31,6 +32,7 @@ use crate::error::chain;
 use crate::program::ETCDUTL;
 use crate::session::Session;
 use etcd_log::EtcdLog;
+use v2_keys::V2Keys;
 
 /// What to do if only etcd can bring its files into order. Versions before 3.5 do not note what
 /// they have applied before a key is written.
@@ -58,17 +60,26 @@ pub(super) fn run(args: Migrate, session: &mut Session<'_, '_>) -> Result<(), Er
         "" => member_dir.join("wal"),
         wal_dir => wal_dir.into(),
     };
-    let log = etcd_log::read(&wal_dir, LogIndex(database.applied().0))?;
-    let state = State::new(&database, log)?;
-    let conf = membership::settle(&mut database, &member_dir.join("snap"), &wal_dir)?;
+    let snap_dir = member_dir.join("snap");
+    let mut log = etcd_log::read(&wal_dir, LogIndex(database.applied().0))?;
+    let v2_keys = V2Keys::take(&database, &mut log, &snap_dir, &wal_dir)?;
+    let mut state = State::new(&database, log)?;
+    let conf = membership::settle(&mut database, &snap_dir, &wal_dir)?;
     let new = Temporary::create(data_dir)?;
     let applied = EntryId {
         index: state.applied.0,
         term: state.applied_term.0,
     };
     import::import(&mut database, &new.path, applied, 0, session.terminal)?;
+    let notes = match v2_keys {
+        Some(keys) => keys.append(&mut state, &database, &new.path)?,
+        None => Vec::new(),
+    };
     state.write_log(&new.path.join("wal"), conf)?;
     new.exchange(&member_dir, &kept, database)?;
+    for note in notes {
+        session.terminal.say(format_args!("{note}"))?;
+    }
     session.terminal.say(format_args!(
         "{} is a data directory of ferrod now. The files of etcd are in {}: remove them when they are not needed any more.",
         data_dir.display(),

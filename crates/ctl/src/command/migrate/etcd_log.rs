@@ -114,8 +114,26 @@ pub(super) fn conf_changes(
     dir: &Path,
     from: LogIndex,
 ) -> Result<BTreeMap<LogIndex, ConfChange>, Error> {
+    select(dir, from, |entry| {
+        // The context would keep the whole file in memory.
+        let context = Bytes::new();
+        entry
+            .change()
+            .map(|change| ConfChange { context, ..change })
+    })
+}
+
+/// Reads the entries behind `from`, and returns what `convert` makes of them, by their index.
+///
+/// # Errors
+/// As [`conf_changes`].
+pub(super) fn select<T>(
+    dir: &Path,
+    from: LogIndex,
+    convert: impl Fn(&Entry) -> Option<T>,
+) -> Result<BTreeMap<LogIndex, T>, Error> {
     let mut last = from;
-    let mut changes: BTreeMap<LogIndex, ConfChange> = BTreeMap::new();
+    let mut selected = BTreeMap::new();
     each_record(dir, from, &mut |record| {
         if record.kind != ENTRY {
             return Ok(());
@@ -126,15 +144,13 @@ pub(super) fn conf_changes(
         }
         last = entry.index.max(from);
         // It replaces an earlier one with the same index, and all entries after that.
-        changes.retain(|index, _| *index < entry.index);
-        if let Some(change) = entry.change() {
-            // The context would keep the whole file in memory.
-            let context = Bytes::new();
-            changes.insert(entry.index, ConfChange { context, ..change });
+        selected.split_off(&entry.index);
+        if entry.index > from {
+            selected.extend(convert(&entry).map(|converted| (entry.index, converted)));
         }
         Ok(())
     })?;
-    Ok(changes)
+    Ok(selected)
 }
 
 /// Visits all records in the files from the one that contains the entry with this index.

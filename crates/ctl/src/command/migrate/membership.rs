@@ -65,11 +65,15 @@ pub(super) fn settle(
 
 /// Whether the data are from etcd 3.7 or later.
 fn is_decided_by_bucket(database: &EtcdDatabase) -> bool {
+    storage_version(database).is_some_and(|version| version >= MinorVersion::FIRST)
+}
+
+/// The version of the data; `None` before etcd 3.6.
+pub(super) fn storage_version(database: &EtcdDatabase) -> Option<MinorVersion> {
     let mut rows = database.rows(Bucket::Meta);
     let version = rows.find(|(key, _)| key[..] == *STORAGE_VERSION);
     let version = version.and_then(|(_, version)| std::str::from_utf8(version).ok());
-    let version = version.and_then(MinorVersion::parse);
-    version.is_some_and(|version| version >= MinorVersion::FIRST)
+    version.and_then(MinorVersion::parse)
 }
 
 /// Leaves the members that raft counted at the applied entry.
@@ -81,6 +85,7 @@ fn correct(
 ) -> Result<(), Error> {
     let applied = LogIndex(database.applied().0);
     let snapshot = last_snapshot(snap_dir, applied)?;
+    let snapshot = snapshot.metadata.unwrap_or_default();
     let from = LogIndex(snapshot.index);
     let mut counted = Counted::new(snapshot.conf.unwrap_or_default());
     let initial: Vec<u64> = counted.is_learner.keys().copied().collect();
@@ -170,19 +175,21 @@ struct SnapshotFile {
     data: Bytes,
 }
 
-/// It also contains the keys of the v2 API.
 #[derive(Clone, PartialEq, Message)]
-struct RaftSnapshot {
+pub(super) struct RaftSnapshot {
+    /// The v2 store as JSON.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(super) store: Bytes,
     #[prost(message, optional, tag = "2")]
-    metadata: Option<SnapshotMetadata>,
+    pub(super) metadata: Option<SnapshotMetadata>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct SnapshotMetadata {
+pub(super) struct SnapshotMetadata {
     #[prost(message, optional, tag = "1")]
     conf: Option<RaftConf>,
     #[prost(uint64, tag = "2")]
-    index: u64,
+    pub(super) index: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -195,7 +202,7 @@ struct RaftConf {
 
 /// Reads the last snapshot file up to the applied entry. If there is none, the log begins with the
 /// first members.
-fn last_snapshot(dir: &Path, applied: LogIndex) -> Result<SnapshotMetadata, Error> {
+pub(super) fn last_snapshot(dir: &Path, applied: LogIndex) -> Result<RaftSnapshot, Error> {
     let failed = |error| system("open", dir, &error);
     let mut paths = Vec::new();
     for entry in fs::read_dir(dir).map_err(failed)? {
@@ -211,20 +218,22 @@ fn last_snapshot(dir: &Path, applied: LogIndex) -> Result<SnapshotMetadata, Erro
     for path in paths.iter().rev() {
         let file = fs::read(path).map_err(|error| system("read", path, &error))?;
         // If a file is damaged, etcd also uses the one before it.
-        let found = metadata(file.into()).filter(|found| found.index <= applied.0);
+        let is_applied = |metadata: &SnapshotMetadata| metadata.index <= applied.0;
+        let found = decode(file.into());
+        let found = found.filter(|found| found.metadata.as_ref().is_some_and(is_applied));
         if let Some(found) = found {
             return Ok(found);
         }
     }
-    Ok(SnapshotMetadata::default())
+    Ok(RaftSnapshot::default())
 }
 
-fn metadata(file: Bytes) -> Option<SnapshotMetadata> {
+fn decode(file: Bytes) -> Option<RaftSnapshot> {
     let SnapshotFile { checksum, data } = SnapshotFile::decode(file).ok()?;
     if crc32c::crc32c(&data) != checksum {
         return None;
     }
-    RaftSnapshot::decode(data).ok()?.metadata
+    RaftSnapshot::decode(data).ok()
 }
 
 #[cfg(test)]

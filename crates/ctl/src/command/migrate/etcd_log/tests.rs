@@ -20,6 +20,17 @@ pub(in crate::command::migrate) fn entry(
     (ENTRY, entry.encode_to_vec())
 }
 
+/// An entry of the first term with this payload.
+pub(in crate::command::migrate) fn request(index: u64, payload: Vec<u8>) -> Written {
+    let entry = RaftEntry {
+        kind: 0,
+        term: 1,
+        index,
+        data: payload.into(),
+    };
+    (ENTRY, entry.encode_to_vec())
+}
+
 fn hard_state(term: u64, commit: u64) -> Written {
     let state = RaftState {
         term,

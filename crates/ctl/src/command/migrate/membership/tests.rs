@@ -28,7 +28,8 @@ fn write_snapshot(dir: &Path, index: u64, conf: RaftConf) {
         conf: Some(conf),
         index,
     });
-    let data = Bytes::from(RaftSnapshot { metadata }.encode_to_vec());
+    let store = Bytes::new();
+    let data = Bytes::from(RaftSnapshot { store, metadata }.encode_to_vec());
     let file = SnapshotFile {
         checksum: crc32c::crc32c(&data),
         data,
