@@ -1,5 +1,6 @@
 //! The calls of etcd's v3 API that this crate needs.
 
+use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::time::SystemTime;
 
@@ -10,7 +11,10 @@ use ferrod_proto::etcdserverpb::{
     WatchResponse,
 };
 use ferrod_proto::{ApiError, Code};
-use futures_util::Stream;
+use futures_util::{Stream, StreamExt, stream};
+
+/// Maximum number of leases whose remaining time is requested at the same time.
+const CONCURRENT_MAX: usize = 16;
 
 /// The responses of a watch. The events of a revision are in one response. The stream ends when the
 /// watch does.
@@ -58,6 +62,47 @@ pub trait V3Calls: Clone + Send + Sync + 'static {
         &self,
         request: LeaseTimeToLiveRequest,
     ) -> impl Future<Output = Result<LeaseTimeToLiveResponse, CallError>> + Send;
+
+    /// Chooses the id of the lease for a TTL; 0 leaves that to [`V3Calls::grant`].
+    fn new_lease_id(&self, _ttl: i64, _is_refresh: bool) -> i64 {
+        0
+    }
+
+    /// Whether [`V3Calls::new_lease_id`] has chosen this id for a refresh. Clients that wait are
+    /// not told when a key only gets such a lease.
+    fn is_of_refresh(&self, _lease: i64) -> bool {
+        false
+    }
+
+    /// The seconds that leases have left, of which one that has begun counts. Only the leader knows
+    /// them. Without one, they are missing, so that a read of this member's state does not wait.
+    fn seconds_left(&self, leases: Vec<i64>) -> impl Future<Output = BTreeMap<i64, i64>> + Send {
+        let ask = move |id| async move {
+            if self.member().leader == 0 {
+                return None;
+            }
+            let request = LeaseTimeToLiveRequest { id, keys: false };
+            let found = self.time_to_live(request).await.ok()?;
+            (found.ttl >= 0).then_some((id, (found.ttl + 1).min(found.granted_ttl)))
+        };
+        let found = stream::iter(leases).map(ask).buffered(CONCURRENT_MAX);
+        found.filter_map(std::future::ready).collect()
+    }
+
+    /// Whether the end of this lease has deleted its keys at this revision. The history does not
+    /// know that, so by default it is assumed for each lease that has ended.
+    fn has_expired(&self, lease: i64, _revision: i64) -> impl Future<Output = bool> + Send {
+        let request = LeaseTimeToLiveRequest {
+            id: lease,
+            keys: false,
+        };
+        async move { matches!(self.time_to_live(request).await, Ok(found) if found.ttl < 0) }
+    }
+
+    /// Whether clients need a user.
+    fn is_auth_enabled(&self) -> bool {
+        false
+    }
 
     /// `Cluster.MemberList`, from the state of this member.
     fn members(&self) -> impl Future<Output = Result<MemberListResponse, CallError>> + Send;
@@ -133,6 +178,16 @@ impl CallError {
     /// Whether the client may not do this. With other keys it may be allowed.
     pub(crate) fn is_denied(&self) -> bool {
         self.code == Code::PermissionDenied
+    }
+
+    /// Whether the request is too large for the log, or even for a message.
+    pub(crate) fn is_too_large(&self) -> bool {
+        self.is(ApiError::RequestTooLarge) || self.text.starts_with("grpc: received message larger")
+    }
+
+    /// Whether a write has certainly had no effect.
+    pub(crate) fn is_refusal(&self) -> bool {
+        self.is_denied() || self.is_too_large() || self.code == Code::InvalidArgument
     }
 
     /// Whether the client must log in first.

@@ -59,6 +59,11 @@ impl KeyPath {
         KeyPath(path.freeze())
     }
 
+    /// The name that is this key, which must have the form of one.
+    pub(crate) fn of_key(key: Bytes) -> KeyPath {
+        KeyPath(key)
+    }
+
     /// The name in a directory, of one part that is not empty.
     pub(crate) fn child(&self, part: &[u8]) -> KeyPath {
         let mut path = BytesMut::with_capacity(self.0.len() + 1 + part.len());

@@ -27,16 +27,20 @@ use http::{HeaderValue, Method, Request, Response, StatusCode};
 
 use crate::calls::{CallError, V3Calls};
 use crate::requests::{delete, one, put, read};
-use crate::responses::{BYTES, HttpBody, PLAIN, only, response};
+use crate::responses::{BYTES, HttpBody, PLAIN, only, response, without_body};
 use name::{Query, encode, shown};
 use preconditions::Precondition;
 
 /// Answers a request whose path begins with `/kv`.
 pub async fn answer<C: V3Calls>(calls: &C, request: Request<Bytes>) -> Response<HttpBody> {
-    match try_answer(calls, &request).await {
+    let response = match try_answer(calls, &request).await {
         Ok(response) => response,
         Err(KvError::Refused(status, text)) => refuse(status, &text),
         Err(KvError::Call(error)) => refuse(status_of(&error), &error.text),
+    };
+    match *request.method() {
+        Method::HEAD => without_body(response),
+        _ => response,
     }
 }
 
@@ -106,10 +110,9 @@ async fn get<C: V3Calls>(
     let found = found.kvs.pop().ok_or_else(|| KvError::missing(&key))?;
     let etag = etag(found.mod_revision);
     let known = request.headers().get(IF_NONE_MATCH);
-    let (status, body) = match *request.method() {
-        _ if known == Some(&etag) => (StatusCode::NOT_MODIFIED, Bytes::new()),
-        Method::HEAD => (StatusCode::OK, Bytes::new()),
-        _ => (StatusCode::OK, found.value),
+    let (status, body) = match known == Some(&etag) {
+        true => (StatusCode::NOT_MODIFIED, Bytes::new()),
+        false => (StatusCode::OK, found.value),
     };
     let mut response = response(status, BYTES, HttpBody::Full(body));
     response.headers_mut().insert(ETAG, etag);
@@ -229,7 +232,7 @@ fn etag(revision: i64) -> HeaderValue {
 
 fn status_of(error: &CallError) -> StatusCode {
     match error.code {
-        _ if error.is(ApiError::RequestTooLarge) => StatusCode::PAYLOAD_TOO_LARGE,
+        _ if error.is_too_large() => StatusCode::PAYLOAD_TOO_LARGE,
         _ if error.is(ApiError::NoSpace) => StatusCode::INSUFFICIENT_STORAGE,
         _ if error.is_unauthenticated() => StatusCode::UNAUTHORIZED,
         _ if error.is(ApiError::FutureRevision) => StatusCode::BAD_REQUEST,

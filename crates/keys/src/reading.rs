@@ -2,6 +2,7 @@
 
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{RangeRequest, RangeResponse};
+use ferrod_proto::mvccpb::KeyValue;
 
 use crate::calls::{CallError, V3Calls};
 
@@ -87,4 +88,16 @@ impl<'c, C: V3Calls> Reading<'c, C> {
             Err(error) => Err(error),
         }
     }
+}
+
+/// Reads the first key of a range at an earlier revision. Returns `None` if that is compacted, or
+/// the client may not read the range.
+pub(crate) async fn first_at<C: V3Calls>(
+    calls: &C,
+    mut request: RangeRequest,
+    revision: i64,
+) -> Option<Option<KeyValue>> {
+    (request.revision, request.serializable) = (revision, true);
+    let found = calls.tentative().range(request).await.ok()?;
+    Some(found.kvs.into_iter().next())
 }

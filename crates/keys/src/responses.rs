@@ -4,7 +4,7 @@ use std::pin::Pin;
 
 use bytes::Bytes;
 use futures_util::Stream;
-use http::header::{ALLOW, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use http::header::{ALLOW, CONTENT_LENGTH, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, Response, StatusCode};
 
 /// The parts of a body, which are sent as they come.
@@ -47,6 +47,17 @@ pub(crate) fn response(
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     let nosniff = HeaderValue::from_static("nosniff");
     headers.insert(X_CONTENT_TYPE_OPTIONS, nosniff);
+    response
+}
+
+/// Turns the response to a `GET` into that to a `HEAD`, which has only the length of the body.
+pub(crate) fn without_body(mut response: Response<HttpBody>) -> Response<HttpBody> {
+    if let HttpBody::Full(body) = response.body_mut() {
+        let length = std::mem::take(body).len();
+        if response.status() != StatusCode::NOT_MODIFIED {
+            response.headers_mut().insert(CONTENT_LENGTH, length.into());
+        }
+    }
     response
 }
 

@@ -3,6 +3,8 @@
 //! An index is a revision. `docs/directories.md` lists what differs from etcd 3.4, and why.
 
 mod change;
+mod changed_node;
+mod deletion;
 mod error;
 mod get;
 mod in_order;
@@ -12,6 +14,7 @@ mod members;
 mod node;
 mod options;
 mod path_state;
+mod side_effects;
 mod statistics;
 mod transactions;
 mod wait;
@@ -24,7 +27,7 @@ use serde::Serialize;
 
 use crate::calls::{MemberState, V3Calls};
 use crate::key_path::KeyPath;
-use crate::responses::{HttpBody, JSON, not_found, only, response};
+use crate::responses::{HttpBody, JSON, not_found, only, response, without_body};
 use change::V2Change;
 use error::{V2Error, V2Fault};
 use node::{V2Action, V2Event, V2Node};
@@ -53,7 +56,7 @@ pub async fn answer<C: V3Calls>(
         Some(slash) => path.split_at(slash),
         None => (path, ""),
     };
-    match interface {
+    let response = match interface {
         "keys" => keys(calls, statistics, KeyPath::from_url(rest), &request).await,
         "members" => {
             let name = rest.trim_matches('/');
@@ -64,8 +67,22 @@ pub async fn answer<C: V3Calls>(
         }
         "machines" => members::machines(calls, request.method()).await,
         "stats" => statistics::page(calls, statistics, rest, request.method()).await,
+        "auth" if rest == "/enable" && request.method() == Method::GET => auth_status(calls),
         _ => not_found(),
+    };
+    match *request.method() {
+        Method::HEAD => without_body(response),
+        _ => response,
     }
+}
+
+/// Tells whether clients need a user, which some ask before anything else.
+fn auth_status<C: V3Calls>(calls: &C) -> Response<HttpBody> {
+    let body = json_line(&serde_json::json!({ "enabled": calls.is_auth_enabled() }));
+    let mut response = response(StatusCode::OK, JSON, body);
+    let cluster_id = id(calls.member().cluster_id);
+    response.headers_mut().insert(CLUSTER_ID, cluster_id);
+    response
 }
 
 async fn keys<C: V3Calls>(
@@ -101,17 +118,14 @@ async fn keys<C: V3Calls>(
         Method::PUT => change(calls, V2Change::put(path, options)).await,
         Method::DELETE => change(calls, V2Change::delete(path, options)).await,
         Method::POST => {
-            let created = in_order::create(calls, &path, options).await;
+            let created = in_order::create(calls, &statistics.numbers, &path, options).await;
             (V2Action::Create, created)
         }
         _ => (V2Action::Get, get::get(calls, &path, &options).await),
     };
     statistics.count(action, result.is_ok());
     match result {
-        Ok(written) => {
-            let is_head = *request.method() == Method::HEAD;
-            succeeded(calls, written, no_value, is_head).await
-        }
+        Ok(written) => succeeded(calls, written, no_value).await,
         Err(error) => refused(calls, &error),
     }
 }
@@ -120,12 +134,7 @@ async fn change<C: V3Calls>(calls: &C, change: V2Change) -> (V2Action, Result<Wr
     (change.action, write::write(calls, &change).await)
 }
 
-async fn succeeded<C: V3Calls>(
-    calls: &C,
-    written: Written,
-    no_value: bool,
-    is_head: bool,
-) -> Response<HttpBody> {
+async fn succeeded<C: V3Calls>(calls: &C, written: Written, no_value: bool) -> Response<HttpBody> {
     use V2Action::{CompareAndSwap, Create, Set, Update};
     let Written {
         mut event,
@@ -148,11 +157,7 @@ async fn succeeded<C: V3Calls>(
         };
     }
     let bytes = event.node.as_ref().map_or(0, V2Node::bytes);
-    let convert = move || match is_head {
-        true => String::new(),
-        false => json_line(&event),
-    };
-    let body = match calls.convert(bytes, convert).await {
+    let body = match calls.convert(bytes, move || json_line(&event)).await {
         Ok(body) => body,
         Err(error) => return refused(calls, &error.into()),
     };

@@ -45,6 +45,7 @@ struct State {
     store: Store,
     _flusher: Flusher,
     index: u64,
+    lease_ids: i64,
     now: SystemTime,
     /// Denied calls that were not tentative.
     refusals: usize,
@@ -111,6 +112,7 @@ impl TestMember {
             store,
             _flusher: flusher,
             index: 0,
+            lease_ids: 0,
             now: SystemTime::UNIX_EPOCH + Duration::from_secs(1_800_000_000),
             refusals: 0,
         };
@@ -236,13 +238,23 @@ impl V3Calls for TestMember {
     async fn grant(&self, request: LeaseGrantRequest) -> Result<LeaseGrantResponse, CallError> {
         Yield(self.yields).await;
         let request = LeaseGrantRequest {
-            id: self.lease_count() as i64 + 1000 * self.member().raft_index as i64,
             ttl: request.ttl.max(2),
+            ..request
         };
         match self.apply(Request::LeaseGrant(request))? {
             Answer::LeaseGrant(granted) => Ok(granted),
             other => panic!("{other:?}"),
         }
+    }
+
+    fn new_lease_id(&self, _ttl: i64, is_refresh: bool) -> i64 {
+        let mut state = self.state.lock().unwrap();
+        state.lease_ids += 1;
+        2 * state.lease_ids + i64::from(is_refresh)
+    }
+
+    fn is_of_refresh(&self, lease: i64) -> bool {
+        lease % 2 == 1
     }
 
     async fn renew(&self, lease: i64) -> Result<i64, CallError> {

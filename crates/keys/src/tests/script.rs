@@ -100,7 +100,7 @@ impl Session {
         let request = request.body(body.to_owned().into()).unwrap();
         let response = send(&self.member, &self.statistics, request);
         let mut shown = response.status().as_u16().to_string();
-        for name in ["x-etcd-index", "etag", "allow"] {
+        for name in ["x-etcd-index", "etag", "allow", "content-length"] {
             if let Some(value) = response.headers().get(name) {
                 write!(shown, " {name}: {}", value.to_str().unwrap()).unwrap();
             }

@@ -32,8 +32,9 @@ impl V2Change {
         let compares = options.prev_value.is_some() || options.prev_index > 0;
         let action = match options.prev_exist {
             Some(false) => {
-                // There is nothing to compare with.
+                // There is nothing to compare with, and nothing to refresh.
                 (options.prev_value, options.prev_index) = (None, 0);
+                options.refresh = false;
                 V2Action::Create
             }
             _ if compares => V2Action::CompareAndSwap,

@@ -100,6 +100,9 @@ impl From<CallError> for V2Error {
             Code::PermissionDenied => {
                 return V2Error::new(V2Fault::Unauthenticated, "Insufficient credentials", 0);
             }
+            _ if error.is_too_large() => {
+                return V2Error::new(V2Fault::InvalidField, ApiError::RequestTooLarge.text(), 0);
+            }
             _ if error.is_unauthenticated() => V2Fault::Unauthenticated,
             _ if error.is(ApiError::LeaseTtlTooLarge) => V2Fault::TtlNotANumber,
             Code::InvalidArgument => V2Fault::InvalidField,

@@ -98,8 +98,7 @@ async fn read<C: V3Calls>(
     } else if listing.is_empty() {
         return Err(Unreadable::Refused(missing(reading, path).await?));
     }
-    let top = path.clone();
-    let convert = move || listing.into_node(&top);
+    let convert = move || listing.into_node();
     let mut node = reading.calls().convert(bytes, convert).await?;
     node.value = file.map(|file| String::from_utf8_lossy(&file.value).into_owned());
     Ok(node)

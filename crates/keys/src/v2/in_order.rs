@@ -6,6 +6,12 @@
 //! the same time guess the same number. So the transaction tries several, and the first one that is
 //! free above all others wins. The names are therefore always in the order of creation, and only
 //! under load lower than the index of the creation.
+//!
+//! Each guess repeats the value, so a large one gets only one. Then the requests to one member take
+//! turns, with [`FileNumbers`].
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use bytes::Bytes;
 use ferrod_proto::etcdserverpb::range_request::{SortOrder, SortTarget};
@@ -27,6 +33,8 @@ use crate::requests::{all, is_empty, mark, nested, put};
 
 /// Numbers that one transaction tries.
 const GUESSES: i64 = 16;
+/// A file whose name and value are longer gets only one guess.
+const GUESSED_BYTES_MAX: usize = 4 << 10;
 
 /// Digits of a name, as in etcd.
 const DIGITS: usize = 20;
@@ -34,67 +42,103 @@ const DIGITS: usize = 20;
 /// A transaction is never so late that the cluster has written this many revisions since it began.
 const REVISIONS_MAX: i64 = 1_000_000_000;
 
+/// Hands out rising numbers.
+#[derive(Debug, Default)]
+pub(super) struct FileNumbers(AtomicI64);
+
+impl FileNumbers {
+    /// Returns a new number, which is at least the next revision.
+    fn next(&self, revision: i64) -> i64 {
+        self.0.fetch_max(revision + 1, Ordering::Relaxed);
+        self.0.fetch_add(1, Ordering::Relaxed)
+    }
+}
+
 /// Creates a file, or an empty directory, in a directory.
 ///
 /// # Errors
 /// The response to the client.
 pub(super) async fn create<C: V3Calls>(
     calls: &C,
+    numbers: &FileNumbers,
     directory: &KeyPath,
-    options: V2Options,
+    mut options: V2Options,
 ) -> Result<Written, V2Error> {
-    let mut number = calls.member().revision + 1;
+    options.refresh = false;
     // The directories above the new file do not depend on its name.
-    let any = file_name(directory, number);
     let change = V2Change {
-        path: any.clone(),
+        path: file_name(directory, calls.member().revision + 1),
         action: V2Action::Create,
         options,
     };
     let lifetime = match change.options.ttl {
-        Some(ttl) => Some(Lifetime::begin(calls, &any, ttl, 0).await?),
+        Some(ttl) => Some(Lifetime::begin(calls, &change.path, ttl, 0, false).await?),
         None => None,
     };
-    let mut state = PathState::expected(&any, None, number);
+    let refusal = match attempts(calls, numbers, directory, &change, lifetime).await {
+        Ok(Ok(written)) => return Ok(written),
+        Ok(Err(refusal)) => refusal,
+        Err(error) if error.is_refusal() => error.into(),
+        Err(error) => return Err(error.into()),
+    };
+    if let Some(lifetime) = lifetime {
+        calls.revoke(lifetime.lease).await?;
+    }
+    Err(refusal)
+}
+
+/// Tries until the file is created, or the inner error says why it cannot be.
+async fn attempts<C: V3Calls>(
+    calls: &C,
+    numbers: &FileNumbers,
+    directory: &KeyPath,
+    change: &V2Change,
+    lifetime: Option<Lifetime>,
+) -> Result<Result<Written, V2Error>, CallError> {
+    let (any, options) = (&change.path, &change.options);
+    let is_large = any.key().len() + options.value.len() > GUESSED_BYTES_MAX;
+    let mut number = calls.member().revision + 1;
+    let mut state = PathState::expected(any, None, number);
     for _ in 0..ATTEMPTS_MAX {
-        change.check(&state)?;
+        if let Err(refusal) = change.check(&state) {
+            return Ok(Err(refusal));
+        }
         let lease = lifetime.map_or_else(|| state.inherited_lease(), |lifetime| lifetime.lease);
+        let mut count = GUESSES;
+        if is_large {
+            (number, count) = (number.max(numbers.next(calls.member().revision)), 1);
+        }
+        let guessed = guesses(directory, options, number..number + count, lease);
         let mut txn = TxnRequest {
             compare: above_is_unchanged(&state),
-            success: vec![nested(guesses(directory, &change.options, number, lease))],
+            success: vec![nested(guessed)],
             failure: Vec::new(),
         };
-        if change.options.ttl.is_some() {
+        if options.ttl.is_some() {
             txn.success.extend(mark_parent_first(&state));
         }
         match commit(&state.calls(calls), txn).await {
             Ok(Some(response)) => {
                 if let Some(guess) = successful_guess(&response) {
                     let path = file_name(directory, number + guess);
-                    if change.options.ttl == Some(0) {
+                    if options.ttl == Some(0) {
                         calls.revoke(lease).await?;
                     }
-                    return Ok(created(calls, &path, &change.options, &response, lifetime));
+                    return Ok(Ok(created(calls, &path, options, &response, lifetime)));
                 }
                 number = next_number(calls, directory, number).await?;
             }
-            Ok(None) => state = read(calls, &any).await?,
+            Ok(None) => state = read(calls, any).await?,
             Err(error) if error.is_denied() && state.is_expected => {
-                state = read(calls, &any).await?;
+                state = read(calls, any).await?
             }
-            Err(error) if error.is_denied() => {
-                if let Some(lifetime) = lifetime {
-                    calls.revoke(lifetime.lease).await?;
-                }
-                return Err(error.into());
+            Err(error) if is_outdated(&error) && options.ttl.is_none() => {
+                state = read(calls, any).await?;
             }
-            Err(error) if is_outdated(&error) && change.options.ttl.is_none() => {
-                state = read(calls, &any).await?;
-            }
-            Err(error) => return Err(error.into()),
+            Err(error) => return Err(error),
         }
     }
-    Err(busy())
+    Ok(Err(busy()))
 }
 
 async fn read<C: V3Calls>(calls: &C, path: &KeyPath) -> Result<PathState, CallError> {
@@ -117,14 +161,19 @@ fn names_from(directory: &KeyPath, number: i64) -> KeySpan {
 }
 
 /// Creates the file with the first number that is higher than all others.
-fn guesses(directory: &KeyPath, options: &V2Options, number: i64, lease: i64) -> TxnRequest {
+fn guesses(
+    directory: &KeyPath,
+    options: &V2Options,
+    numbers: Range<i64>,
+    lease: i64,
+) -> TxnRequest {
     let guess = |number: i64, otherwise: Vec<RequestOp>| TxnRequest {
         compare: vec![is_empty(names_from(directory, number))],
         success: vec![create_file(&file_name(directory, number), options, lease)],
         failure: otherwise,
     };
-    let last = guess(number + GUESSES - 1, Vec::new());
-    let earlier = (number..number + GUESSES - 1).rev();
+    let last = guess(numbers.end - 1, Vec::new());
+    let earlier = (numbers.start..numbers.end - 1).rev();
     earlier.fold(last, |later, number| guess(number, vec![nested(later)]))
 }
 

@@ -4,6 +4,7 @@
 //! in it. A client that repeats its TTL, as a heartbeat does, renews the lease that it has.
 //! Otherwise each heartbeat would leave an unused lease behind until its end.
 
+use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{LeaseGrantRequest, LeaseTimeToLiveRequest};
 
 use crate::calls::{CallError, V3Calls};
@@ -30,6 +31,7 @@ impl Lifetime {
         path: &KeyPath,
         seconds: u64,
         present: i64,
+        is_refresh: bool,
     ) -> Result<Lifetime, CallError> {
         let ttl = i64::try_from(seconds).unwrap_or(i64::MAX);
         if present != 0 && is_own(calls, path, ttl, present).await? {
@@ -41,7 +43,15 @@ impl Lifetime {
                 });
             }
         }
-        let granted = calls.grant(LeaseGrantRequest { ttl, id: 0 }).await?;
+        let grant = || {
+            let id = calls.new_lease_id(ttl, is_refresh);
+            calls.grant(LeaseGrantRequest { ttl, id })
+        };
+        let granted = match grant().await {
+            // Another request has drawn the same id.
+            Err(error) if error.is(ApiError::LeaseExists) => grant().await?,
+            granted => granted?,
+        };
         Ok(Lifetime {
             lease: granted.id,
             seconds: granted.ttl,

@@ -12,30 +12,31 @@ use ferrod_proto::mvccpb::KeyValue;
 use super::LEVELS_MAX;
 use super::error::{V2Error, V2Fault};
 use super::get::Unreadable;
-use super::node::V2Node;
+use super::node::{FIELDS_BYTES, V2Node};
 use crate::calls::V3Calls;
 use crate::key_path::{KeyPath, KeySpan};
 use crate::reading::Reading;
 
-/// Rows of a page: the first, and after one of which nothing was skipped.
+/// Rows of a page: the first, and after one of which nothing was skipped. Each can be as large as
+/// a request.
 const PAGE_ROWS_MIN: i64 = 16;
-const PAGE_ROWS_MAX: i64 = 256;
+const PAGE_ROWS_MAX: i64 = 32;
 
-/// Limit of the keys and values in a response. Larger directories must be read level by level, or
+/// Limit of a response, in which each directory repeats the names of those above it. Larger directories must be read level by level, or
 /// through the v3 API.
 const BYTES_MAX: usize = 64 << 20;
 
 /// The content of a directory, sorted by name.
 #[derive(Default)]
 pub(super) struct Listing {
-    /// The first key that makes this a directory, without its value.
-    first: Option<KeyValue>,
-    file: Option<V2Node>,
+    /// The directory, as its first key makes it.
+    directory: Option<Box<V2Node>>,
+    file: Option<Box<V2Node>>,
     entries: BTreeMap<Bytes, Listing>,
 }
 
 impl Listing {
-    /// Reads a directory: one level, or everything. Also returns the size of its keys and values.
+    /// Reads a directory: one level, or everything. Also returns the size of its response.
     ///
     /// # Errors
     /// As [`Reading::range`], and if the directory is too large.
@@ -61,17 +62,16 @@ impl Listing {
                     skipped = true;
                     continue;
                 }
-                bytes += kv.key.len() + kv.value.len();
                 low = match path.strip(&kv.key) {
                     Some(rest) if !is_recursive => after_entry(path, rest),
                     _ => [&kv.key[..], b"\0"].concat().into(),
                 };
-                listing.add(path, kv, is_recursive);
-            }
-            if bytes > BYTES_MAX {
-                let cause = format!("{path} has more than {} MiB", BYTES_MAX >> 20);
-                let error = V2Error::new(V2Fault::InvalidField, cause, reading.revision());
-                return Err(Unreadable::Refused(error));
+                listing.add(path, &kv, is_recursive, &mut bytes);
+                if bytes > BYTES_MAX {
+                    let cause = format!("{path} has more than {} MiB", BYTES_MAX >> 20);
+                    let error = V2Error::new(V2Fault::InvalidField, cause, reading.revision());
+                    return Err(Unreadable::Refused(error));
+                }
             }
             if !page.more || low >= high {
                 return Ok((listing, bytes));
@@ -83,8 +83,9 @@ impl Listing {
         }
     }
 
-    /// Adds a key below the directory, with the directories that contain it.
-    fn add(&mut self, path: &KeyPath, kv: KeyValue, is_recursive: bool) {
+    /// Adds a key below the directory, with the directories that contain it, and counts the bytes
+    /// of the new nodes. Stops above the limit.
+    fn add(&mut self, path: &KeyPath, kv: &KeyValue, is_recursive: bool, bytes: &mut usize) {
         let Some(rest) = path.strip(&kv.key) else {
             return;
         };
@@ -94,56 +95,63 @@ impl Listing {
         } else {
             1
         };
-        let mut directory = self;
+        let (mut listing, mut name_bytes) = (self, path.key().len());
         let mut level = 0;
         while let Some(part) = parts.next() {
-            directory.begin(&kv);
-            let is_last = parts.peek().is_none();
-            // Markers end here, and names that only the v3 API can use.
-            if matches!(part, b"" | b"." | b"..") || level == levels_max {
-                return;
+            if listing.directory.is_none() {
+                let name = KeyPath::of_key(kv.key.slice(..name_bytes));
+                listing.directory = Some(counted(V2Node::directory(&name, Some(kv)), bytes));
             }
-            if part.starts_with(b"_") {
+            // Markers end here, and names that only the v3 API can use.
+            let is_hidden = matches!(part, b"" | b"." | b"..") || part.starts_with(b"_");
+            if is_hidden || level == levels_max || *bytes > BYTES_MAX {
                 return;
             }
             level += 1;
-            let entries = &mut directory.entries;
-            directory = entries.entry(Bytes::copy_from_slice(part)).or_default();
-            if is_last {
-                directory.file = Some(V2Node::file(&kv));
-                return;
+            name_bytes += 1 + part.len();
+            // A part of the key would keep the whole page.
+            let entries = &mut listing.entries;
+            listing = entries.entry(Bytes::copy_from_slice(part)).or_default();
+            if parts.peek().is_none() {
+                listing.file = Some(counted(V2Node::file(kv), bytes));
             }
         }
     }
 
-    /// Notes the first key of a directory, which is its marker if it has one. Copies it, because a
-    /// part would keep the whole page.
-    fn begin(&mut self, kv: &KeyValue) {
-        self.first.get_or_insert_with(|| KeyValue {
-            key: Bytes::copy_from_slice(&kv.key),
-            value: Bytes::new(),
-            ..*kv
-        });
-    }
-
     pub(super) fn is_empty(&self) -> bool {
-        self.first.is_none()
+        self.directory.is_none()
     }
 
-    pub(super) fn into_node(self, path: &KeyPath) -> V2Node {
-        let mut node = match (&self.first, self.file) {
-            (None, Some(file)) => return file,
-            (first, file) => V2Node {
+    pub(super) fn into_node(self) -> V2Node {
+        let mut node = match (self.directory, self.file) {
+            (None, Some(file)) => return *file,
+            (Some(directory), file) => V2Node {
                 value: file.and_then(|file| file.value),
-                ..V2Node::directory(path, first.as_ref())
+                ..*directory
+            },
+            // The root exists without any key.
+            (None, None) => V2Node {
+                dir: true,
+                ..V2Node::default()
             },
         };
-        let entries = self.entries.into_iter();
-        node.nodes = entries
-            .map(|(part, entry)| entry.into_node(&path.child(&part)))
-            .collect();
+        node.nodes = self.entries.into_values().map(Listing::into_node).collect();
         node
     }
+}
+
+/// Adds the size of a node as JSON to `bytes`.
+fn counted(node: V2Node, bytes: &mut usize) -> Box<V2Node> {
+    let escaped = |text: &str| {
+        let bytes = text.bytes().map(|byte| match byte {
+            b'"' | b'\\' | b'\n' | b'\r' | b'\t' => 2,
+            ..b' ' => 6,
+            _ => 1,
+        });
+        bytes.sum::<usize>()
+    };
+    *bytes += FIELDS_BYTES + escaped(&node.key) + node.value.as_deref().map_or(0, escaped);
+    Box::new(node)
 }
 
 /// The first key behind an entry: behind the file, or behind all that is in the directory.

@@ -3,16 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime};
 
-use ferrod_proto::etcdserverpb::LeaseTimeToLiveRequest;
 use ferrod_proto::mvccpb::KeyValue;
-use futures_util::{StreamExt, stream};
 use serde::Serialize;
 
 use crate::calls::V3Calls;
 use crate::key_path::KeyPath;
 
-/// Maximum number of leases whose remaining time is requested at the same time.
-const CONCURRENT_MAX: usize = 16;
+/// About the size of a node in a response without its texts: the names of the fields, and the
+/// indexes.
+pub(super) const FIELDS_BYTES: usize = 100;
 
 /// What happened to a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -109,8 +108,6 @@ impl V2Node {
 
     /// About the size of this node in a response.
     pub(super) fn bytes(&self) -> usize {
-        /// The names of the fields, and the indexes.
-        const FIELDS_BYTES: usize = 100;
         let value = self.value.as_ref().map_or(0, String::len);
         let nodes: usize = self.nodes.iter().map(V2Node::bytes).sum();
         FIELDS_BYTES + self.key.len() + value + nodes
@@ -136,31 +133,14 @@ impl V2Node {
         self.ttl = seconds.max(0);
     }
 
-    /// Finds out how much time this node and those in it have left. Only the leader knows that.
-    /// Without one, it remains unknown, so that a read of this member's state does not wait.
+    /// Finds out how much time this node and those in it have left.
     pub(super) async fn find_ttls<C: V3Calls>(&mut self, calls: &C) {
         let mut leases = BTreeSet::new();
         self.collect_leases(&mut leases);
-        if leases.is_empty() {
-            return;
+        if !leases.is_empty() {
+            let ttls = calls.seconds_left(leases.into_iter().collect()).await;
+            self.set_ttls(&ttls, calls.member().now);
         }
-        let ask = |lease| async move {
-            if calls.member().leader == 0 {
-                return None;
-            }
-            let request = LeaseTimeToLiveRequest {
-                id: lease,
-                keys: false,
-            };
-            let found = calls.time_to_live(request).await.ok()?;
-            // A second that has begun counts, as in etcd.
-            let left = (found.ttl + 1).min(found.granted_ttl);
-            (found.ttl >= 0).then_some((lease, left))
-        };
-        let found = stream::iter(leases).map(ask).buffered(CONCURRENT_MAX);
-        let found: Vec<_> = found.collect().await;
-        let ttls: BTreeMap<i64, i64> = found.into_iter().flatten().collect();
-        self.set_ttls(&ttls, calls.member().now);
     }
 
     fn collect_leases(&self, leases: &mut BTreeSet<i64>) {

@@ -1,5 +1,7 @@
 //! The parameters of a request, from the query and from the body.
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{Method, Request};
@@ -91,10 +93,28 @@ fn is_form(request: &Request<Bytes>) -> bool {
     })
 }
 
-/// Names with their values. The first one of a name counts. Values are bytes, not necessarily
-/// UTF-8.
+/// The names of all parameters.
+const NAMES: [&str; 14] = [
+    "value",
+    "dir",
+    "ttl",
+    "prevValue",
+    "prevIndex",
+    "prevExist",
+    "refresh",
+    "recursive",
+    "wait",
+    "waitIndex",
+    "stream",
+    "quorum",
+    "noValueOnSuccess",
+    "sorted",
+];
+
+/// The first value for each of [`NAMES`]. Other fields take no memory, however many there are.
+/// Values are bytes, not necessarily UTF-8.
 #[derive(Default)]
-struct Fields(Vec<(Vec<u8>, Bytes)>);
+struct Fields([Option<Bytes>; NAMES.len()]);
 
 impl Fields {
     /// Adds the fields of a query or a form.
@@ -102,18 +122,20 @@ impl Fields {
         for field in text.split(|byte| *byte == b'&') {
             let end = field.iter().position(|byte| *byte == b'=');
             let (name, value) = field.split_at(end.unwrap_or(field.len()));
-            if !field.is_empty() {
-                let value = decode(value.strip_prefix(b"=").unwrap_or(value))?;
-                self.0.push((decode(name)?, value.into()));
+            let value = value.strip_prefix(b"=").unwrap_or(value);
+            check_escapes(value)?;
+            check_escapes(name)?;
+            let name = Cow::from(percent_decode(name));
+            if let Some(known) = NAMES.iter().position(|known| known.as_bytes() == &*name) {
+                self.0[known].get_or_insert_with(|| decode(value));
             }
         }
         Ok(())
     }
 
     fn get(&self, name: &str) -> Option<Bytes> {
-        let mut fields = self.0.iter();
-        let found = fields.find(|(found, _)| found == name.as_bytes())?;
-        Some(found.1.clone())
+        let known = NAMES.iter().position(|known| *known == name);
+        self.0[known.expect("only parameters are asked for")].clone()
     }
 
     /// False if it is missing.
@@ -164,7 +186,7 @@ impl Fields {
     }
 }
 
-fn decode(text: &[u8]) -> Result<Vec<u8>, V2Error> {
+fn check_escapes(text: &[u8]) -> Result<(), V2Error> {
     let mut rest = text;
     while let Some(at) = rest.iter().position(|byte| *byte == b'%') {
         let digits = rest.get(at + 1..at + 3);
@@ -175,11 +197,15 @@ fn decode(text: &[u8]) -> Result<Vec<u8>, V2Error> {
         }
         rest = &rest[at + 3..];
     }
+    Ok(())
+}
+
+fn decode(text: &[u8]) -> Bytes {
     let spaced: Vec<u8> = text
         .iter()
         .map(|byte| if *byte == b'+' { b' ' } else { *byte })
         .collect();
-    Ok(percent_decode(&spaced).collect())
+    percent_decode(&spaced).collect()
 }
 
 #[cfg(test)]
@@ -204,6 +230,14 @@ mod tests {
             options("DELETE", "", "dir=x").unwrap(),
             V2Options::default()
         );
+    }
+
+    #[test]
+    fn only_the_first_value_of_a_known_name_is_kept() {
+        let mut fields = Fields::default();
+        let form = "a&value=1&%76alue=2&".repeat(1000);
+        fields.parse(form.as_bytes()).unwrap();
+        assert_eq!(fields.0.iter().flatten().collect::<Vec<_>>(), ["1"]);
     }
 
     #[test]

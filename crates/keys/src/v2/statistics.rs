@@ -11,6 +11,7 @@ use futures_util::Stream;
 use http::{Method, Response, StatusCode};
 use serde_json::{Map, Value, json};
 
+use super::in_order::FileNumbers;
 use super::members::{failed, message};
 use super::node::V2Action;
 use crate::calls::V3Calls;
@@ -23,6 +24,7 @@ pub struct V2Statistics {
     /// Successful and failed requests, by the row of `COUNTED`.
     counts: [[AtomicU64; 2]; COUNTED.len()],
     watchers: Arc<AtomicU64>,
+    pub(super) numbers: FileNumbers,
 }
 
 /// The counted actions, with etcd's names of their successes and failures.
@@ -50,6 +52,7 @@ impl V2Statistics {
             started,
             counts: Default::default(),
             watchers: Arc::default(),
+            numbers: FileNumbers::default(),
         }
     }
 

@@ -26,6 +26,11 @@ pub(super) fn put_file(change: &V2Change, state: &PathState, lease: i64) -> TxnR
         compare.push(exists(key.clone()));
     }
     compare.extend(previous(change));
+    let present = state.target.file.as_ref().map_or(0, |file| file.lease);
+    if change.options.ttl.is_some() && lease == present {
+        // A lease that has lost its file meanwhile is about to be revoked.
+        compare.push(has_lease(key.clone(), lease));
+    }
     let mut success = vec![put(PutRequest {
         key,
         value: change.options.value.clone(),

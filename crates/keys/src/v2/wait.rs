@@ -73,24 +73,14 @@ async fn readable_span<C: V3Calls>(
     watched: &Watched,
 ) -> Result<(KeySpan, i64), V2Error> {
     let path = &watched.path;
-    let (below, content) = (path.below(), path.content());
-    let (directory, both_high) = match watched.is_recursive {
-        true => (below.clone(), below.high),
-        false => {
-            let marker = KeySpan {
-                low: below.low,
-                high: content.low.clone(),
-            };
-            (marker, content.low)
-        }
-    };
+    // Also without `recursive`, because a directory ends with the last key in it.
     let both = KeySpan {
         low: path.key(),
-        high: both_high,
+        high: path.below().high,
     };
     let spans = match path.is_root() {
-        true => vec![directory],
-        false => vec![both, directory, path.file()],
+        true => vec![path.below()],
+        false => vec![both, path.below(), path.file()],
     };
     let mut reading = Reading::serializable(calls);
     for span in spans {

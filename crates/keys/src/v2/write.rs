@@ -104,7 +104,10 @@ async fn attempt<C: V3Calls>(
         .as_ref()
         .map_or(state.inherited_lease(), |row| row.lease);
     let lifetime = match change.options.ttl {
-        Some(ttl) => Some(Lifetime::begin(calls, &change.path, ttl, present).await?),
+        Some(ttl) => {
+            let is_refresh = change.options.refresh;
+            Some(Lifetime::begin(calls, &change.path, ttl, present, is_refresh).await?)
+        }
         None => None,
     };
     if let Some(lifetime) = lifetime
@@ -120,7 +123,15 @@ async fn attempt<C: V3Calls>(
         V2Step::PutDirectory => {
             let moved = match lease == present {
                 true => Vec::new(),
-                false => keys_with_lease(calls, change, state, present).await?,
+                false => match keys_with_lease(calls, change, state, present).await {
+                    Ok(moved) => moved,
+                    Err(failure) => {
+                        if lifetime.is_some() {
+                            calls.revoke(lease).await?;
+                        }
+                        return Err(failure);
+                    }
+                },
             };
             put_directory(change, state, lease, moved)
         }
@@ -130,7 +141,7 @@ async fn attempt<C: V3Calls>(
     let committed = commit(calls, txn).await;
     let is_refused = match &committed {
         Ok(response) => response.is_none(),
-        Err(error) => error.is_denied(),
+        Err(error) => error.is_refusal(),
     };
     if is_refused && change.options.ttl.is_some() && lease != present {
         // No key is attached to the new lease.
