@@ -532,7 +532,10 @@ pub struct PeerRequest {
     pub cluster: u64,
     #[prost(fixed64, tag = "2")]
     pub to: u64,
-    #[prost(oneof = "peer_request::Content", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    #[prost(
+        oneof = "peer_request::Content",
+        tags = "3, 4, 20, 21, 5, 6, 7, 8, 9, 10, 11"
+    )]
     pub content: ::core::option::Option<peer_request::Content>,
 }
 /// Nested message and enum types in `PeerRequest`.
@@ -543,6 +546,10 @@ pub mod peer_request {
         Renew(super::RenewRequest),
         #[prost(message, tag = "4")]
         TimeToLive(super::TimeToLiveRequest),
+        #[prost(message, tag = "20")]
+        TimesToLive(super::TimesToLiveRequest),
+        #[prost(message, tag = "21")]
+        HttpNames(super::HttpNamesRequest),
         #[prost(message, tag = "5")]
         Promote(super::PromoteRequest),
         #[prost(message, tag = "6")]
@@ -561,7 +568,10 @@ pub mod peer_request {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PeerResponse {
-    #[prost(oneof = "peer_response::Content", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(
+        oneof = "peer_response::Content",
+        tags = "1, 2, 20, 21, 3, 4, 5, 6, 7, 8, 9, 10"
+    )]
     pub content: ::core::option::Option<peer_response::Content>,
 }
 /// Nested message and enum types in `PeerResponse`.
@@ -572,6 +582,10 @@ pub mod peer_response {
         Renew(super::RenewResponse),
         #[prost(message, tag = "2")]
         TimeToLive(super::TimeToLiveResponse),
+        #[prost(message, tag = "20")]
+        TimesToLive(super::TimesToLiveResponse),
+        #[prost(message, tag = "21")]
+        HttpNames(super::HttpNamesResponse),
         #[prost(message, tag = "3")]
         Promote(super::PromoteResponse),
         #[prost(message, tag = "4")]
@@ -652,6 +666,26 @@ pub struct TimeToLiveResponse {
     pub granted: i64,
     #[prost(bytes = "bytes", repeated, tag = "4")]
     pub keys: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+}
+/// Asks the leader about all leases in a directory of `/v2`.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TimesToLiveRequest {
+    #[prost(int64, repeated, tag = "1")]
+    pub leases: ::prost::alloc::vec::Vec<i64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TimesToLiveResponse {
+    /// For each lease, including a second that has begun; 0 if it has ended.
+    #[prost(int64, repeated, tag = "1")]
+    pub seconds: ::prost::alloc::vec::Vec<i64>,
+}
+/// Asks which keys are written through `/v2` and `/kv`, before their history is compacted.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HttpNamesRequest {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HttpNamesResponse {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub json: ::prost::bytes::Bytes,
 }
 /// Promotes a learner to a voter.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
