@@ -10,6 +10,7 @@ mod quota;
 mod reconfiguration;
 mod recovering_peers;
 mod withdrawal;
+mod ttls;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -44,6 +45,7 @@ use crate::backup::HeldCalls;
 use crate::dashboard::MemberReports;
 use crate::grpc::ServingState;
 use crate::http_api::BasicTokens;
+use crate::http_history::HttpHistory;
 use crate::password_work::PasswordWork;
 use crate::request_ids::RequestIds;
 use crate::spans::Tracer;
@@ -142,6 +144,8 @@ pub(crate) struct Engine {
     pub(crate) v2: Option<V2Statistics>,
     /// The tokens of users that send their passwords with each HTTP request.
     pub(crate) basic_tokens: BasicTokens,
+    /// Makes room for the writes of `/v2` and `/kv`.
+    pub(crate) http_history: HttpHistory,
     /// Collects what the dashboard shows about other members.
     pub(crate) reports: MemberReports,
 }

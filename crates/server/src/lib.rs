@@ -37,6 +37,7 @@ mod engine;
 mod error;
 mod grpc;
 mod http_api;
+mod http_history;
 mod long_reads;
 mod member;
 mod password_work;

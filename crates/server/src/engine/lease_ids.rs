@@ -1,7 +1,7 @@
 //! Ids of leases, for clients that do not choose one.
 
 use ferrod_env::Random;
-use ferrod_lease::LeaseId;
+use ferrod_lease::{LeaseId, dated};
 
 use super::Engine;
 
@@ -24,7 +24,7 @@ impl Engine {
 fn draw(random: &impl Random, is_taken: impl Fn(LeaseId) -> bool) -> LeaseId {
     loop {
         let id = LeaseId((random.next_u64() >> 1).cast_signed());
-        if id.0 != 0 && !is_taken(id) {
+        if id.0 != 0 && !dated::is_dated(id) && !is_taken(id) {
             return id;
         }
     }

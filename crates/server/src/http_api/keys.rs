@@ -1,9 +1,11 @@
 //! Carries out the calls of `ferrod-keys` with the gRPC methods of this process.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrod_http::DrainedBody;
 use ferrod_keys::{CallError, HttpBody, MemberState, V3Calls, WatchResponseStream};
+use ferrod_lease::{LeaseId, dated};
 use ferrod_metrics::Rpc;
 use ferrod_proto::Code;
 use ferrod_proto::etcdserverpb::watch_request::RequestUnion;
@@ -15,6 +17,7 @@ use ferrod_proto::etcdserverpb::{
     RangeRequest, RangeResponse, TxnRequest, TxnResponse, WatchCreateRequest, WatchRequest,
     WatchResponse,
 };
+use ferrod_store::quota::{LEASE_COST_BYTES, txn_cost};
 use futures_util::{StreamExt, stream};
 use http::{HeaderMap, Request, Response};
 use http_body_util::Full;
@@ -24,6 +27,7 @@ use tonic::Status;
 use super::{basic_auth, body, member_routes};
 use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
+use crate::http_history::WrittenKeys;
 
 /// Answers a request to etcd's v2 API.
 pub(super) async fn v2(
@@ -132,7 +136,23 @@ impl V3Calls for KeyCalls {
     }
 
     async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, CallError> {
-        self.call(Rpc::Txn, &request).await
+        let engine = self.client.engine();
+        let (history, written) = (&engine.http_history, WrittenKeys::of(&request));
+        // Where users have rights, only one who has written a key may give up its history.
+        let is_open = !engine.cluster.auth_version().0;
+        if is_open {
+            history.note(&written);
+        }
+        history.make_room(engine, txn_cost(&request)).await;
+        let leases = engine.dated_leases_of(&written);
+        let response: TxnResponse = self.call(Rpc::Txn, &request).await?;
+        if response.succeeded {
+            if !is_open {
+                history.note(&written);
+            }
+            engine.revoke_unused(leases).await;
+        }
+        Ok(response)
     }
 
     async fn watch(&self, request: WatchCreateRequest) -> Result<WatchResponseStream, CallError> {
@@ -154,7 +174,31 @@ impl V3Calls for KeyCalls {
     }
 
     async fn grant(&self, request: LeaseGrantRequest) -> Result<LeaseGrantResponse, CallError> {
+        let engine = self.client.engine();
+        let history = &engine.http_history;
+        history.make_room(engine, LEASE_COST_BYTES).await;
         self.call(Rpc::LeaseGrant, &request).await
+    }
+
+    fn new_lease_id(&self, ttl: i64, is_refresh: bool) -> i64 {
+        self.client.engine().new_dated_lease_id(ttl, is_refresh).0
+    }
+
+    fn is_of_refresh(&self, lease: i64) -> bool {
+        dated::is_flagged(LeaseId(lease))
+    }
+
+    async fn seconds_left(&self, leases: Vec<i64>) -> BTreeMap<i64, i64> {
+        self.client.engine().seconds_left(&leases).await
+    }
+
+    async fn has_expired(&self, lease: i64, revision: i64) -> bool {
+        let engine = self.client.engine();
+        engine.has_expired_at(LeaseId(lease), revision).await
+    }
+
+    fn is_auth_enabled(&self) -> bool {
+        self.client.engine().cluster.auth_version().0
     }
 
     async fn renew(&self, lease: i64) -> Result<i64, CallError> {

@@ -2,13 +2,14 @@
 //! other members, compactions, backups, and comparisons.
 
 mod auto_compaction;
+mod http_compaction;
 mod leases;
 mod tokens;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrod_config::Config;
+use ferrod_config::{AutoCompaction, Config};
 use ferrod_http::descriptors;
 use ferrod_peer::ReceivedRequest;
 use ferrod_proto::peer::peer_request;
@@ -53,6 +54,9 @@ pub(super) fn start(
     tasks.spawn(forward_renewals(engine.clone(), inboxes.renewals).boxed());
     tasks.spawn(answer_requests(engine.clone(), checker.clone(), inboxes.requests).boxed());
     tasks.spawn(auto_compaction::run(engine.clone(), config.compaction.auto).boxed());
+    let has_retention = !matches!(config.compaction.auto, AutoCompaction::Off);
+    tasks.spawn(http_compaction::run(engine.clone(), has_retention).boxed());
+    tasks.spawn(http_compaction::keep_names(engine.clone(), config.member_dir()).boxed());
     tasks.spawn(tokens::run(engine.clone()).boxed());
     tasks.spawn(backup::run(engine.clone(), config.backups.clone()).boxed());
     tasks.spawn(corruption_check::compare(checker.clone(), config.checks).boxed());
@@ -114,6 +118,12 @@ async fn answer(engine: Arc<Engine>, checker: Arc<CorruptionChecker>, request: R
                 peer_request::Content::Renew(request) => engine.answer_renewals(request).await,
                 peer_request::Content::TimeToLive(request) => {
                     engine.answer_time_to_live(request).await
+                }
+                peer_request::Content::TimesToLive(request) => {
+                    engine.answer_times_to_live(request).await
+                }
+                peer_request::Content::HttpNames(_) => {
+                    Ok(http_compaction::answer_names_request(&engine))
                 }
                 peer_request::Content::Promote(request) => engine.answer_promotion(request).await,
                 peer_request::Content::Recover(request) => {

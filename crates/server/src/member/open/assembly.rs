@@ -35,6 +35,7 @@ use crate::engine::{CompactionWork, Engine, FlushLoop, NodeObserver, RenewalQueu
 use crate::error::Error;
 use crate::grpc::ServingState;
 use crate::http_api::BasicTokens;
+use crate::http_history::HttpHistory;
 use crate::member::recovery::{OpenError, RecoveringStart, of_node};
 use crate::member::upkeep::Inboxes;
 use crate::password_work::PasswordWork;
@@ -224,7 +225,8 @@ impl SharedParts {
             store.leases(),
             config.raft.election_timeout,
             settings::lease_expiry(config),
-        );
+        )
+        .with_dates(clock.clone());
         let recovery = RecoveryState::new(
             config.member_dir(),
             cluster.clone(),
@@ -429,6 +431,7 @@ impl SharedParts {
             serving: ServingState::new(config.gates.is_enabled(Gate::StopGRPCServiceOnDefrag)),
             v2: config.web.v2.then(|| V2Statistics::new(started)),
             basic_tokens: BasicTokens::default(),
+            http_history: HttpHistory::default(),
             reports: MemberReports::default(),
         }
     }

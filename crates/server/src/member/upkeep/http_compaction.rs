@@ -1,0 +1,308 @@
+//! Compacts for the clients of `/v2` and `/kv`, see [`http_history`](crate::http_history).
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use ferrod_lease::{LeaseId, dated};
+use ferrod_mvcc::{Budget, ChangeRef, KeyValue};
+use ferrod_node::MemberId;
+use ferrod_peer::{LeaderClient, RequestError};
+use ferrod_proto::ApiError;
+use ferrod_proto::etcdserverpb::alarm_request::AlarmAction;
+use ferrod_proto::etcdserverpb::internal_raft_request::Request;
+use ferrod_proto::etcdserverpb::{AlarmRequest, AlarmType, CompactionRequest};
+use ferrod_proto::peer::{
+    HttpNamesRequest, HttpNamesResponse, PeerResponse, peer_request, peer_response,
+};
+use ferrod_recovery::{Contents, StateFile};
+use ferrod_replica::CompletionQueue;
+
+use crate::engine::Engine;
+use crate::http_history::{Fill, HttpNames};
+
+const FILE: StateFile = StateFile::named("http-keys");
+const SAVE_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval of looking for a compaction of another member, whose rows this one must delete soon.
+const TICK: Duration = Duration::from_millis(100);
+const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Pause after an attempt that has freed nothing, unless somebody else compacts.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// The part of the history that one read transaction looks at.
+const SLICE: Budget = Budget {
+    rows: 10_000,
+    bytes: 8 << 20,
+};
+
+/// Reads the names of earlier starts, and then writes them when they have changed. Never returns.
+pub(super) async fn keep_names(engine: Arc<Engine>, member_dir: PathBuf) {
+    let names = &engine.http_history.names;
+    // Without the names, less is compacted.
+    if let Ok(Contents::Valid(stored)) = FILE.read::<HttpNames>(&member_dir) {
+        names.lock().add_all(&stored);
+    }
+    loop {
+        let changed = {
+            let mut names = names.lock();
+            names.take_change().then(|| names.clone())
+        };
+        if let Some(changed) = changed {
+            let dir = member_dir.clone();
+            let written = tokio::task::spawn_blocking(move || FILE.write(&dir, &changed)).await;
+            if let Ok(Err(error)) = written {
+                tracing::warn!(%error, "failed to note which keys are written through HTTP");
+            }
+        }
+        tokio::time::sleep(SAVE_INTERVAL).await;
+    }
+}
+
+/// Answers another member that is about to compact.
+pub(super) fn answer_names_request(engine: &Engine) -> PeerResponse {
+    let json = serde_json::to_vec(&*engine.http_history.names.lock());
+    let json = json.expect("all names are strings").into();
+    PeerResponse {
+        content: Some(peer_response::Content::HttpNames(HttpNamesResponse {
+            json,
+        })),
+    }
+}
+
+/// Does a round whenever a writer asks for one. With a retention that the operator has chosen,
+/// clients can count on that, and nothing is compacted here. Never returns.
+pub(super) async fn run(engine: Arc<Engine>, has_retention: bool) {
+    let history = &engine.http_history;
+    let quota = engine.limits.quota_bytes.filter(|_| !has_retention);
+    let mut compactor = quota.map(|quota| HttpCompactor {
+        engine: engine.clone(),
+        quota,
+        floor: 0,
+        has_compacted: false,
+        fruitless: None,
+        warn_from: Duration::ZERO,
+    });
+    loop {
+        let wanted = tokio::time::timeout(TICK, history.wanted.notified()).await;
+        if let Some(compactor) = &mut compactor {
+            compactor.finish_deletes().await;
+            if wanted.is_ok() {
+                let needed = history.needed_bytes.swap(0, Ordering::Relaxed);
+                compactor.round(needed).await;
+            }
+        }
+        history.round_ended.notify_waiters();
+    }
+}
+
+struct HttpCompactor {
+    engine: Arc<Engine>,
+    quota: u64,
+    /// The lowest size of the store since the last compaction.
+    floor: u64,
+    has_compacted: bool,
+    /// The time of the last attempt that has freed nothing, and the compacted revision then.
+    fruitless: Option<(Duration, i64)>,
+    warn_from: Duration,
+}
+
+/// What the oldest part of the history allows.
+#[derive(Default)]
+struct Plan {
+    /// The revision to compact.
+    revision: Option<i64>,
+    /// The key of the v3 API that would lose a version with a later one.
+    obstacle: Option<String>,
+}
+
+impl HttpCompactor {
+    fn used(&self) -> u64 {
+        let sizes = self.engine.backend_sizes();
+        sizes.map_or(0, |sizes| sizes.used_bytes)
+    }
+
+    fn compacted(&self) -> i64 {
+        self.engine.views.load().compacted()
+    }
+
+    fn fill(&self, needed: u64) -> Fill {
+        Fill::of(self.used() + needed, self.quota)
+    }
+
+    /// Deletes the rows of the last compaction without pauses, if there is little room.
+    async fn finish_deletes(&self) {
+        let compacted = self.compacted();
+        if self.engine.views.compaction_finished() < compacted && self.fill(0) > Fill::Low {
+            self.engine.wait_compacted(compacted).await;
+        }
+    }
+
+    async fn round(&mut self, needed: u64) {
+        let used = self.used();
+        self.floor = self.floor.min(used);
+        // If the live keys take most of the quota, the history may grow into half of the rest.
+        let is_due =
+            self.fill(needed) > Fill::Low && used + needed >= self.floor.midpoint(self.quota);
+        let pauses = self.fruitless.is_some_and(|(then, compacted)| {
+            self.engine.clock.now() < then + RETRY_PAUSE && self.compacted() == compacted
+        });
+        if is_due && !pauses {
+            self.learn_names().await;
+            loop {
+                if !self.compact_oldest().await {
+                    self.fruitless = Some((self.engine.clock.now(), self.compacted()));
+                    break;
+                }
+                (self.floor, self.has_compacted) = (self.used(), true);
+                if self.fill(needed) < Fill::Urgent {
+                    break;
+                }
+            }
+        }
+        if self.has_compacted && self.fill(needed) < Fill::Urgent {
+            self.disarm().await;
+        }
+    }
+
+    /// Adds the names that the other members know. Clients may write through any of them.
+    async fn learn_names(&self) {
+        let engine = &self.engine;
+        let cluster = engine.cluster.load();
+        let ids = cluster.members.present.keys().map(|id| MemberId(*id));
+        let others = ids.filter(|id| *id != engine.member);
+        let asked: Vec<_> = others.map(|id| names_of(engine, id)).collect();
+        let answers = futures_util::future::join_all(asked).await;
+        for names in answers.into_iter().flatten() {
+            engine.http_history.names.lock().add_all(&names);
+        }
+    }
+
+    /// Compacts up to a third of the history, and waits for the room. Returns whether it has.
+    async fn compact_oldest(&mut self) -> bool {
+        let engine = self.engine.clone();
+        let plan = tokio::task::spawn_blocking(move || plan(&engine)).await;
+        let Plan { revision, obstacle } = plan.unwrap_or_default();
+        let Some(revision) = revision else {
+            let now = self.engine.clock.now();
+            if let Some(key) = obstacle.filter(|_| now >= self.warn_from) {
+                self.warn_from = now + WARNING_INTERVAL;
+                tracing::warn!(
+                    key,
+                    "the store is near its quota, and a compaction would drop a version of a key that is not written through /v2 or /kv; compact, or set --auto-compaction-retention"
+                );
+            }
+            return false;
+        };
+        let request = Request::Compaction(CompactionRequest {
+            revision,
+            physical: false,
+        });
+        match self.propose(request).await {
+            Ok(()) => tracing::info!(revision, "compacted the history of /v2 and /kv"),
+            // Another member was faster.
+            Err(RequestError::Api(ApiError::Compacted)) => {}
+            Err(error) => {
+                tracing::warn!(revision, %error, "failed to compact the history of /v2 and /kv");
+                return false;
+            }
+        }
+        self.engine.wait_compacted(revision).await;
+        true
+    }
+
+    /// Clears the alarms of the quota, which these clients cannot do either. A member that still
+    /// has no room raises its own again.
+    async fn disarm(&self) {
+        let cluster = self.engine.cluster.load();
+        for alarm in cluster.alarms.list(AlarmType::Nospace as i32) {
+            let request = Request::Alarm(AlarmRequest {
+                action: AlarmAction::Deactivate as i32,
+                member_id: alarm.member_id,
+                alarm: alarm.alarm,
+            });
+            if let Err(error) = self.propose(request).await {
+                tracing::warn!(%error, "failed to disarm alarm");
+            }
+        }
+    }
+
+    async fn propose(&self, request: Request) -> Result<(), RequestError> {
+        let completions = Arc::new(CompletionQueue::default());
+        let proposed = self.engine.propose_as_member(request, &completions, None);
+        proposed.await.map(drop)
+    }
+}
+
+async fn names_of(engine: &Engine, id: MemberId) -> Option<HttpNames> {
+    // A member that is not connected would only cost the timeout.
+    engine.peers.get(id)?.active_since()?;
+    let (directory, dialer) = (engine.peers.clone(), engine.leader_client.dialer().clone());
+    let client = LeaderClient::new(engine.cluster_id, directory, dialer, PEER_TIMEOUT);
+    let request = peer_request::Content::HttpNames(HttpNamesRequest {});
+    match client.call(id, request).await.ok()?.content? {
+        peer_response::Content::HttpNames(found) => serde_json::from_slice(&found.json).ok(),
+        _ => None,
+    }
+}
+
+/// Reads the oldest third of the history, and more if no version is superseded in it.
+fn plan(engine: &Engine) -> Plan {
+    let mut reader = engine.views.reader();
+    let view = reader.view();
+    let mut next = view.compacted().max(0) + 1;
+    let third = next + (view.revision() - next) / 3;
+    let (mut plan, mut earlier) = (Plan::default(), None);
+    let mut has_ended = false;
+    while !has_ended && next <= view.revision() {
+        let mut visit = |change: ChangeRef<'_>| {
+            let main = change.revision.main;
+            has_ended |= main > third && plan.revision.is_some_and(|revision| revision < main);
+            match supersedes(engine, &change).filter(|_| !has_ended) {
+                None => {}
+                Some(Superseded::OfHttp) if plan.revision == Some(main) => {}
+                Some(Superseded::OfHttp) => earlier = plan.revision.replace(main),
+                Some(Superseded::OfV3) => {
+                    if plan.revision == Some(main) {
+                        plan.revision = earlier;
+                    }
+                    let shown = &change.key[..change.key.len().min(200)];
+                    plan.obstacle = Some(shown.escape_ascii().to_string());
+                    has_ended = true;
+                }
+            }
+        };
+        match reader.changes(&view, next, view.revision(), SLICE, &mut visit) {
+            Ok(continued) => next = continued,
+            // Another member has compacted meanwhile, or this one is about to stop.
+            Err(_) => return Plan::default(),
+        }
+        reader.idle();
+    }
+    plan
+}
+
+/// Whose version a change supersedes.
+enum Superseded {
+    OfHttp,
+    OfV3,
+}
+
+/// Returns `None` for a change that creates a key.
+fn supersedes(engine: &Engine, change: &ChangeRef<'_>) -> Option<Superseded> {
+    let row = KeyValue::decode(change.encoded).filter(|_| !change.tombstone);
+    let mut names = engine.http_history.names.lock();
+    if let Some(row) = row {
+        // After a migration or a restore, such a key can expire without any request.
+        if dated::is_dated(LeaseId(row.lease)) {
+            names.add_key(change.key);
+        }
+        if row.version == 1 {
+            return None;
+        }
+    }
+    Some(match names.contains(change.key) {
+        true => Superseded::OfHttp,
+        false => Superseded::OfV3,
+    })
+}
