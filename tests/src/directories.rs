@@ -1,7 +1,14 @@
 //! etcd's v2 API and `/kv`, over HTTP.
 
+mod beside_etcd;
 mod examples;
+mod lifetimes;
+mod migration;
 mod recorded;
+mod requests;
+mod sizes;
+mod space;
+mod steps;
 
 use std::path::Path;
 
@@ -12,8 +19,12 @@ use tokio::net::TcpStream;
 use crate::harness::{Client, Setup, run_test};
 use crate::pages;
 
+pub use beside_etcd::{BesideOptions, run_beside};
 pub use examples::run_page;
+pub use lifetimes::ttls;
 pub use recorded::{Options, as_recorded, run};
+pub use sizes::limits;
+pub use space::{v3_history_stays, writers_go_on};
 
 /// Requests that no well-behaved client sends get an error, and leave the keys as they are.
 ///

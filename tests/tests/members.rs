@@ -376,6 +376,26 @@ fn the_v2_api_answers_as_in_etcd_3_4() {
     directories::as_recorded(FERROD.as_ref()).unwrap();
 }
 
+#[test]
+fn v2_ttls_go_on_with_another_leader_and_leave_no_lease() {
+    directories::ttls(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn v2_and_kv_writers_never_fill_the_quota() {
+    directories::writers_go_on(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn v2_writers_drop_no_history_of_v3_keys() {
+    directories::v3_history_stays(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn v2_limits_count_the_right_sizes() {
+    directories::limits(FERROD.as_ref()).unwrap();
+}
+
 /// covers: P-A-09
 #[test]
 fn bad_http_requests_change_nothing() {

@@ -72,6 +72,8 @@ enum Suite {
     Directories(directories::Options),
     /// Not a test: records the data and the interface of a release in `tests/released`
     RecordRelease(released::Options),
+    /// Random requests and waits of the v2 API give the same as in etcd 3.4, and are migrated
+    BesideV2(directories::BesideOptions),
     /// Members and a client find each other by DNS, and members by a discovery service
     Discovery(discovery::Options),
     /// The real etcd passes ferrod's tests of metrics, traces and pings
@@ -143,6 +145,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::Members(options) => members::run(&options),
         Suite::Directories(options) => directories::run(&options),
         Suite::RecordRelease(options) => released::record(&options),
+        Suite::BesideV2(options) => directories::run_beside(&options),
         Suite::Discovery(options) => discovery::run(&options),
         Suite::Pods(options) => pods::run(&options),
         Suite::Proxies(options) => proxies::run(&options),

@@ -1,0 +1,87 @@
+//! Clients of `/v2` and `/kv` cannot compact, and write more than the quota.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use ferrod_proto::etcdserverpb::{CompactionRequest, RangeRequest};
+
+use super::requests::{node, send};
+use crate::harness::{Client, Cluster, Program, Setup, run_test};
+use crate::pages;
+
+const QUOTA_BYTES: usize = 4 << 20;
+const VALUE_BYTES: usize = 30_000;
+/// As many writes fill the quota.
+const WRITES: usize = QUOTA_BYTES / VALUE_BYTES;
+
+fn program(ferrod: &Path) -> Program {
+    Program::new(ferrod).flag(format!("--quota-backend-bytes={QUOTA_BYTES}"))
+}
+
+/// Clients of different members write three times the quota.
+///
+/// # Errors
+/// If a write is refused.
+pub fn writers_go_on(ferrod: &Path) -> Result<()> {
+    run_test(async |folder| {
+        let cluster = Cluster::start(program(ferrod), folder, 3).await?;
+        cluster.put(0, "/v3", "once").await?;
+        let value = "x".repeat(VALUE_BYTES);
+        let [first, second, third] = [0, 1, 2].map(|member| cluster.setup(member).endpoint());
+        for _ in 0..WRITES {
+            node(&first, &format!("PUT /a value={value}")).await?;
+            let put = pages::ask(&second, "PUT", "/kv/b", value.as_bytes()).await?;
+            ensure!(put.status < 300, "{}", put.text());
+            let queued = node(&third, &format!("POST /queue value={value}")).await?;
+            let name = queued["key"].as_str().context("no name")?;
+            node(&third, &format!("DELETE {name}")).await?;
+        }
+        ensure!(
+            cluster
+                .get(1, "/v3")
+                .await?
+                .is_some_and(|kept| kept == "once")
+        );
+        cluster.check_same_data().await
+    })
+}
+
+/// An old version of a key of the v3 API stays until somebody compacts it.
+///
+/// # Errors
+/// If it is dropped, or the writers do not go on afterwards.
+pub fn v3_history_stays(ferrod: &Path) -> Result<()> {
+    run_test(async |folder| {
+        let member = Setup::new(program(ferrod), folder)?.start()?;
+        let url = member.setup().endpoint();
+        let client = Client::connect(&url).await?;
+        let request = format!("PUT /app/v2 value={}", "x".repeat(VALUE_BYTES));
+        node(&url, &request).await?;
+        node(&url, &request).await?;
+        let old = client.put("/app/v3", "old").await?;
+        let new = client.put("/app/v3", "new").await?;
+        let mut last = (0, serde_json::Value::Null);
+        for _ in 0..2 * WRITES {
+            last = send(&url, &request).await?;
+        }
+        ensure!(last.1.to_string().contains("space exceeded"), "{}", last.0);
+        let range = RangeRequest {
+            key: "/app/v3".into(),
+            revision: old,
+            ..RangeRequest::default()
+        };
+        let found = client.kv().range(range).await?.into_inner();
+        ensure!(found.kvs.first().is_some_and(|kv| kv.value == "old"));
+        ensure!(member.setup().log().contains("not written through /v2"));
+
+        let compaction = CompactionRequest {
+            revision: new,
+            physical: true,
+        };
+        client.kv().compact(compaction).await?;
+        for _ in 0..WRITES {
+            node(&url, &request).await?;
+        }
+        Ok(())
+    })
+}
