@@ -9,7 +9,8 @@ use ferrod_tests::harness::{Program, Setup};
 use ferrod_tests::{
     answers, authorization, backups, bad_input, corruption_check, crash, damage, dashboard,
     directories, discovery, failover, gateway, large_responses, life_cycle, limits, locks, metrics,
-    operation, proxies, starting, stopping, three_members, tls, tools, unix_sockets, upgrade, upkeep,
+    operation, proxies, starting, stopping, three_members, tls, tools, unix_sockets, upgrade,
+    upkeep,
 };
 
 const FERROD: &str = env!("CARGO_BIN_EXE_ferrod-under-test");
@@ -112,16 +113,19 @@ fn the_leader_writes_backups() {
     backups::written_by_the_leader(FERROD.as_ref()).unwrap();
 }
 
+/// covers: D-26
 #[test]
 fn tools_back_up_a_stopped_member() {
     tools::of_stopped_member(FERROD.as_ref(), FERROCTL.as_ref()).unwrap();
 }
 
+/// covers: D-26
 #[test]
 fn tools_back_up_a_member_without_majority() {
     tools::of_last_survivor(FERROD.as_ref(), FERROCTL.as_ref()).unwrap();
 }
 
+/// covers: U-18
 #[test]
 fn tools_work_on_volumes_of_another_user() {
     tools::on_volumes(FERROD.as_ref(), FERROCTL.as_ref()).unwrap();
@@ -376,16 +380,19 @@ fn the_v2_api_answers_as_in_etcd_3_4() {
     directories::as_recorded(FERROD.as_ref()).unwrap();
 }
 
+/// covers: U-17
 #[test]
 fn v2_ttls_go_on_with_another_leader_and_leave_no_lease() {
     directories::ttls(FERROD.as_ref()).unwrap();
 }
 
+/// covers: U-16
 #[test]
 fn v2_and_kv_writers_never_fill_the_quota() {
     directories::writers_go_on(FERROD.as_ref()).unwrap();
 }
 
+/// covers: U-16
 #[test]
 fn v2_writers_drop_no_history_of_v3_keys() {
     directories::v3_history_stays(FERROD.as_ref()).unwrap();
@@ -446,6 +453,7 @@ fn a_proxy_changes_nothing_but_the_namespace() {
     proxies::grpc_proxy(FERROD.as_ref()).unwrap();
 }
 
+/// covers: S-15
 #[test]
 fn settings_of_a_proxy_protect_or_are_refused() {
     proxies::refuses_useless_settings(FERROD.as_ref()).unwrap();

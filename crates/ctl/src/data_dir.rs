@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ferrod_env::files::{OwnerOnly as _, keep_owner};
 use ferrod_mvcc::backend::{CheckDepth, Lmdb, LmdbOptions};
+use ferrod_recovery::level_file;
 use tokio::time::{Instant, sleep};
 
 use crate::error::chain;
@@ -60,6 +61,7 @@ impl StoppedMember {
         if !backend.is_dir() {
             return Err(not_ours(path));
         }
+        level_file::refuse_newer(&path.join("member")).map_err(|error| chain(&error))?;
         let lock_file = path.join(LOCK_FILE);
         let failed = |error: std::io::Error| format!("lock {}: {error}", lock_file.display());
         let file = OpenOptions::new()
@@ -134,6 +136,16 @@ pub(crate) fn not_ours(path: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// covers: P-14
+    #[tokio::test]
+    async fn the_directory_of_a_newer_version_is_refused() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(backend_of(dir.path())).unwrap();
+        level_file::record(&dir.path().join("member"), ferrod_store::Level(u32::MAX)).unwrap();
+        let refusal = StoppedMember::lock(dir.path(), Duration::ZERO).await.err();
+        assert!(refusal.unwrap().contains("a newer version"));
+    }
 
     #[test]
     fn a_data_directory_has_several_names() {

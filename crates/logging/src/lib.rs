@@ -35,8 +35,8 @@
 //! - A [`DeferredEvent`] stores an event until the log has started.
 
 mod deferred_event;
-mod excerpt;
 mod escape;
+mod excerpt;
 mod journal;
 mod layer;
 mod level;

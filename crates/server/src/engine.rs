@@ -9,8 +9,8 @@ mod proposals;
 mod quota;
 mod reconfiguration;
 mod recovering_peers;
-mod withdrawal;
 mod ttls;
+mod withdrawal;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

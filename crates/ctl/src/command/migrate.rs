@@ -23,6 +23,7 @@ use ferrod_raftlog::{
     ConfState, DurableLog, Entry, HardState, Identity, LogBatch, LogIndex, MemberId, ReadyNumber,
     SnapshotMeta, Term, WalOptions,
 };
+use ferrod_recovery::level_file;
 use ferrod_snapshot::EtcdDatabase;
 
 use super::{files, import};
@@ -50,6 +51,13 @@ pub(super) fn run(args: Migrate, session: &mut Session<'_, '_>) -> Result<(), Er
     let member_dir = data_dir.join("member");
     let database_path = member_dir.join("snap").join("db");
     let kept = data_dir.join("member.etcd");
+    if crate::data_dir::backend_of(data_dir).is_dir() {
+        let message = format!(
+            "{} is a data directory of ferrod already",
+            data_dir.display()
+        );
+        return Err(Error::Failed(message));
+    }
     files::existing("stat", database_path.as_os_str())?;
     if kept.exists() {
         return Err(Error::Failed(format!("{} exists", kept.display())));
@@ -76,6 +84,9 @@ pub(super) fn run(args: Migrate, session: &mut Session<'_, '_>) -> Result<(), Er
         None => Vec::new(),
     };
     state.write_log(&new.path.join("wal"), conf)?;
+    // With a log directory of its own, an etcd that is started by mistake would serve its old data.
+    level_file::keep_etcd_out(&new.path)
+        .map_err(|error| files::system("write", &new.path, &error))?;
     new.exchange(&member_dir, &kept, database)?;
     for note in notes {
         session.terminal.say(format_args!("{note}"))?;

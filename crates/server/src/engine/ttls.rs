@@ -15,6 +15,7 @@ use ferrod_proto::peer::{
     PeerResponse, TimesToLiveRequest, TimesToLiveResponse, peer_request, peer_response,
 };
 use ferrod_replica::CompletionQueue;
+use ferrod_store::Level;
 use futures_util::{StreamExt, stream};
 
 use super::Engine;
@@ -150,8 +151,12 @@ impl Engine {
     /// Revokes those of the leases that a write has left without keys.
     ///
     /// They cannot get any again: `/v2` uses an existing lease only in a transaction which compares
-    /// that the file or its directory still has it.
+    /// that the file or its directory still has it. Releases of level 1 do not compare, so beside
+    /// them the leases are left to expire.
     pub(crate) async fn revoke_unused(self: &Arc<Engine>, mut ids: BTreeSet<LeaseId>) {
+        if self.cluster.level() == Level::FIRST {
+            return;
+        }
         ids.retain(|id| {
             let leases = self.leases.read();
             leases.get(*id).is_some_and(|lease| lease.keys().len() == 0)

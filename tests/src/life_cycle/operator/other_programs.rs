@@ -22,6 +22,11 @@ impl Operator {
                 self.cluster.setup(member).data_dir().display()
             );
             ferroctl(vec!["migrate".to_owned(), dir]).await?;
+            let guard = self.cluster.setup(member).data_dir().join("member/snap");
+            ensure!(
+                guard.is_file(),
+                "nothing keeps etcd out of a migrated directory"
+            );
         }
         self.cluster
             .configure(|_, setup| setup.program(self.program.clone()));

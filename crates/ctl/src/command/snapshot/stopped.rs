@@ -18,6 +18,7 @@ use ferrod_mvcc::{EntryId, Flusher, KeySpace, KeySpaceOptions};
 use ferrod_raftlog::{
     ConfState, Entry, EntryKind, Identity, LogIndex, MemberId, RecoveredLog, StartingPoint, Term,
 };
+use ferrod_recovery::level_file;
 use ferrod_snapshot::Backup;
 use ferrod_store::{Recipient, Store};
 use serde_json::json;
@@ -57,6 +58,7 @@ impl CopiedMember {
     ) -> Result<CopiedMember, Error> {
         let _lock = lock(dir)?;
         let member_dir = dir.join("member");
+        level_file::refuse_newer(&member_dir).map_err(failed)?;
         refuse_marked(&member_dir)?;
         let (identity, log) = read_log(wal_dir.unwrap_or(&member_dir.join("wal")))?;
         let folder = TempDir::with_prefix_in(".ferroctl-", scratch);
