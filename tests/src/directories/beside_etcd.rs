@@ -12,7 +12,7 @@ use super::migration;
 use super::requests::{Waiter, node, send};
 use super::steps::{Step, paths};
 use crate::binaries;
-use crate::harness::{Program, Setup, run_test};
+use crate::harness::{PATIENCE, Program, Setup, run_test};
 
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
@@ -92,7 +92,9 @@ async fn compare(programs: &migration::Programs, folder: &Path, seed: u64) -> Re
     }
     let mut count = 0;
     for (path, is_recursive, readers) in waiting {
-        let mut both = try_join_all(readers).await?.into_iter();
+        let both = tokio::time::timeout(PATIENCE, try_join_all(readers)).await;
+        let both = both.with_context(|| format!("{path}: the last event is missing"))?;
+        let mut both = both?.into_iter();
         let mut next = || both.next().context("two servers")?;
         let (wanted, got) = (next()?, next()?);
         let same = wanted.iter().zip(&got).take_while(|(a, b)| a == b).count();
@@ -111,7 +113,7 @@ async fn compare(programs: &migration::Programs, folder: &Path, seed: u64) -> Re
 async fn events(mut waiter: Waiter, path: String) -> Result<Vec<String>> {
     let (mut events, mut last) = (Vec::new(), Value::Null);
     loop {
-        let event = waiter.event().await.with_context(|| path.clone())?;
+        let event = waiter.any_event().await.with_context(|| path.clone())?;
         let node = &event["node"];
         if node["key"] == *path && node["value"] == "end" {
             return Ok(events);

@@ -58,7 +58,10 @@ pub(super) fn run(programs: &Programs, seed: u64) -> Result<usize> {
         }
         if count == 3 {
             // A new member must accept the high term.
-            cluster.add(writer, true).await?;
+            cluster.add(writer, false).await?;
+            let joining = programs.ferrod.clone();
+            let joining = joining.flag("--initial-cluster-state=existing");
+            cluster.configure(|_, setup| setup.program(joining.clone()));
             cluster.restart(count).await?;
         }
         cluster.check_same_data().await?;

@@ -43,8 +43,14 @@ impl Waiter {
         Ok(waiter)
     }
 
-    /// The next event. Each is a chunk of its own.
+    /// The next event, which is due.
     pub(super) async fn event(&mut self) -> Result<Value> {
+        let event = tokio::time::timeout(PATIENCE, self.any_event()).await;
+        event.context("no event")?
+    }
+
+    /// The next event, however long it takes. Each is a chunk of its own.
+    pub(super) async fn any_event(&mut self) -> Result<Value> {
         loop {
             let line = self.line().await?;
             if line.starts_with('{') {
@@ -55,8 +61,8 @@ impl Waiter {
 
     async fn line(&mut self) -> Result<String> {
         let mut line = String::new();
-        let read = tokio::time::timeout(PATIENCE, self.0.read_line(&mut line)).await;
-        ensure!(read.context("no event")?? > 0, "the events have ended");
+        let read = self.0.read_line(&mut line).await?;
+        ensure!(read > 0, "the events have ended");
         Ok(line)
     }
 }

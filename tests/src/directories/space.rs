@@ -46,7 +46,7 @@ pub fn writers_go_on(ferrod: &Path) -> Result<()> {
     })
 }
 
-/// An old version of a key of the v3 API stays until somebody compacts it.
+/// An old version of a key of the v3 API stays until a client compacts it.
 ///
 /// # Errors
 /// If it is dropped, or the writers do not go on afterwards.

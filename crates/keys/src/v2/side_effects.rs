@@ -22,7 +22,7 @@ enum Cause {
     Directory,
 }
 
-/// Removes from the changes of one revision those that nobody waits for.
+/// Removes from the changes of one revision those that wake no client.
 pub(super) async fn remove<C: V3Calls>(calls: &C, changes: Vec<ChangedNode>) -> Vec<ChangedNode> {
     let mut markers = BTreeMap::new();
     let mut kept = Vec::new();

@@ -27,7 +27,7 @@ const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval of looking for a compaction of another member, whose rows this one must delete soon.
 const TICK: Duration = Duration::from_millis(100);
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
-/// Pause after an attempt that has freed nothing, unless somebody else compacts.
+/// Pause after an attempt that has freed nothing, unless a client or member compacts.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The part of the history that one read transaction looks at.
