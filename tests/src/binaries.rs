@@ -72,6 +72,14 @@ pub fn etcd(program: &str) -> Result<PathBuf> {
     }
 }
 
+/// The server of etcd 3.4.
+///
+/// # Errors
+/// When `cargo xtask install etcd-3.4` has not been run here.
+pub fn etcd_3_4() -> Result<PathBuf> {
+    installed(target_dir().join("tools/etcd-3.4/bin/etcd"), "etcd-3.4")
+}
+
 /// A program of etcd 3.5: `etcd` or `etcdctl`.
 ///
 /// # Errors

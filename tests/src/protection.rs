@@ -12,7 +12,7 @@ use anyhow::{Context, Result, ensure};
 pub use certificates::{common_names_give_no_rights, restrictions_without_effect, tls_flags};
 pub use ways::http_flags;
 
-/// The flags for security that say what a member shows, or allow more, and restrict nobody.
+/// The flags for security that say what a member shows, or allow more, and restrict no client.
 const NO_RESTRICTIONS: [&str; 12] = [
     "cert-file",
     "key-file",

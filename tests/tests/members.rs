@@ -398,6 +398,12 @@ fn v2_writers_drop_no_history_of_v3_keys() {
     directories::v3_history_stays(FERROD.as_ref()).unwrap();
 }
 
+/// covers: U-16
+#[test]
+fn v2_and_kv_compact_nothing_for_a_stranger() {
+    directories::a_stranger_compacts_nothing(FERROD.as_ref()).unwrap();
+}
+
 #[test]
 fn v2_limits_count_the_right_sizes() {
     directories::limits(FERROD.as_ref()).unwrap();

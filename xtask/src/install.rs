@@ -26,6 +26,9 @@ use crate::shell;
 pub(crate) enum Tool {
     /// The real etcd, etcdctl and etcdutl, built from their published Go modules
     Etcd,
+    /// etcd 3.4, with which `/v2` is compared
+    #[value(name = "etcd-3.4")]
+    Etcd34,
     /// etcd 3.5, whose data ferrod takes over
     #[value(name = "etcd-3.5")]
     Etcd35,
@@ -92,6 +95,8 @@ const ALL: [Tool; 10] = [
     Tool::Deny,
 ];
 
+const ETCD_3_4_PACKAGE: &str = "etcd=3.4.16";
+
 /// The programs of Kubernetes that are used, and the packages that have them.
 const KUBERNETES: [&str; 5] = [
     "kube-apiserver",
@@ -131,6 +136,9 @@ pub(crate) fn ensure(root: &Path, tool: Tool) -> Result<()> {
     match tool {
         // Go itself detects what has changed.
         Tool::Etcd => go::install_etcd(root, &folder),
+        Tool::Etcd34 => once(&folder, ETCD_3_4_PACKAGE, |folder| {
+            conda::install(folder, ETCD_3_4_PACKAGE)
+        }),
         Tool::Etcd35 => go::install_etcd_3_5(root, &folder),
         Tool::Etcd36 => go::install_etcd_3_6(root, &folder),
         Tool::Go => go::install(root, &folder),
@@ -219,6 +227,7 @@ fn unless_in_path(programs: &[&str], install: impl FnOnce() -> Result<()>) -> Re
 pub(crate) fn folder(root: &Path, tool: Tool) -> PathBuf {
     shell::target(root).join("tools").join(match tool {
         Tool::Etcd => "etcd",
+        Tool::Etcd34 => "etcd-3.4",
         Tool::Etcd35 => "etcd-3.5",
         Tool::Etcd36 => "etcd-3.6",
         Tool::Python => "python",

@@ -61,7 +61,7 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
             .collect(),
         deprecated: deprecated.map(|&(_, sentence)| sentence).collect(),
     };
-    // Whoever has closed etcd's gateway expects no other way to the keys by HTTP.
+    // An operator who has closed etcd's gateway expects no other way to the keys by HTTP.
     let may_serve = |flag| settings.options.enable_grpc_gateway || settings.is_given(flag);
     let v2 = settings.options.enable_v2 && may_serve("enable-v2");
     let kv = settings.options.enable_kv && may_serve("enable-kv");

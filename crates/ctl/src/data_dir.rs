@@ -142,7 +142,11 @@ mod tests {
     async fn the_directory_of_a_newer_version_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         std::fs::create_dir_all(backend_of(dir.path())).unwrap();
-        level_file::record(&dir.path().join("member"), ferrod_store::Level(u32::MAX)).unwrap();
+        level_file::record(
+            &dir.path().join("member"),
+            ferrod_store::ClusterLevel(u32::MAX),
+        )
+        .unwrap();
         let refusal = StoppedMember::lock(dir.path(), Duration::ZERO).await.err();
         assert!(refusal.unwrap().contains("a newer version"));
     }

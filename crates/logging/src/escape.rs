@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// Writes the characters as `\uXXXX` that JSON allows in strings although terminals obey them.
+/// Writes the characters as escapes that JSON allows in strings although terminals obey them.
 /// Such characters occur only in strings, so a line of JSON keeps its meaning.
 pub(crate) fn escape_controls(line: &str) -> Cow<'_, str> {
     if !line.contains(is_obeyed) {

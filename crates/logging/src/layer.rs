@@ -17,7 +17,7 @@ use crate::timestamp::timestamp;
 use crate::value::{EventFields, Json, quoted};
 use crate::{Level, LogFormat, error_chain, shortened};
 
-/// Limit of the length of a field, in case it contains input that nobody has shortened.
+/// Limit of the length of a field, in case it contains input that its caller has not shortened.
 const FIELD_BYTES_MAX: usize = 16 << 10;
 
 /// Formats events as lines and queues them for the outputs.

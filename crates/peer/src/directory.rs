@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use ferrod_node::{MemberId, PeerBody, PeerMessage, Refusal};
-use ferrod_store::{Level, Members};
+use ferrod_store::{ClusterLevel, Members};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, watch};
 
@@ -26,7 +26,7 @@ pub struct PeerDirectory {
     /// Signals that a peer was added.
     changed: Notify,
     /// The level above which this member does not let the cluster rise.
-    level_max: Option<Level>,
+    level_max: Option<ClusterLevel>,
 }
 
 /// Another member.
@@ -87,7 +87,7 @@ pub(crate) enum ActivityChange {
 impl PeerDirectory {
     /// An empty directory of a member that keeps its cluster at this level or below.
     #[must_use]
-    pub fn with_level_max(level_max: Option<Level>) -> PeerDirectory {
+    pub fn with_level_max(level_max: Option<ClusterLevel>) -> PeerDirectory {
         PeerDirectory {
             level_max,
             ..PeerDirectory::default()
@@ -95,9 +95,9 @@ impl PeerDirectory {
     }
 
     /// The highest level to which this member agrees that the cluster is raised.
-    pub fn offered_level(&self) -> Level {
-        self.level_max.map_or(Level::SUPPORTED, |max| {
-            max.clamp(Level::FIRST, Level::SUPPORTED)
+    pub fn offered_level(&self) -> ClusterLevel {
+        self.level_max.map_or(ClusterLevel::SUPPORTED, |max| {
+            max.clamp(ClusterLevel::FIRST, ClusterLevel::SUPPORTED)
         })
     }
 
@@ -206,7 +206,7 @@ impl Peer {
             arrivals: [watch::Sender::new(0), watch::Sender::new(0)],
             impossible_message: watch::Sender::new(None),
             contact: Mutex::default(),
-            offered_level: AtomicU32::new(Level::FIRST.0),
+            offered_level: AtomicU32::new(ClusterLevel::FIRST.0),
             gone: watch::Sender::new(false),
             was_removed: AtomicBool::new(false),
         }
@@ -229,13 +229,13 @@ impl Peer {
 
     /// The highest level to which the member agrees; `None` without a connection, because it may
     /// return with another program.
-    pub fn offered_level(&self) -> Option<Level> {
+    pub fn offered_level(&self) -> Option<ClusterLevel> {
         self.active_since()?;
-        Some(Level(self.offered_level.load(Ordering::Acquire)))
+        Some(ClusterLevel(self.offered_level.load(Ordering::Acquire)))
     }
 
     /// Call this before the connection is counted.
-    pub(crate) fn set_offered_level(&self, level: Level) {
+    pub(crate) fn set_offered_level(&self, level: ClusterLevel) {
         self.offered_level.store(level.0, Ordering::Release);
     }
 

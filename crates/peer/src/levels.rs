@@ -2,26 +2,26 @@
 //! cluster is kept out, because it would apply the log in another way.
 
 use ferrod_proto::peer::{Levels, Refusal, refusal::Reason};
-use ferrod_store::Level;
+use ferrod_store::ClusterLevel;
 
 use super::context::PeerContext;
 use super::directory::Peer;
 
 /// The highest level that a member supports, by its hello or its welcome.
-pub(crate) fn supported(levels: Option<Levels>) -> Level {
-    Level(levels.unwrap_or_default().supported).max(Level::FIRST)
+pub(crate) fn supported(levels: Option<Levels>) -> ClusterLevel {
+    ClusterLevel(levels.unwrap_or_default().supported).max(ClusterLevel::FIRST)
 }
 
 /// The highest level to which it agrees.
-fn offered(levels: Option<Levels>) -> Level {
-    Level(levels.unwrap_or_default().offered).clamp(Level::FIRST, supported(levels))
+fn offered(levels: Option<Levels>) -> ClusterLevel {
+    ClusterLevel(levels.unwrap_or_default().offered).clamp(ClusterLevel::FIRST, supported(levels))
 }
 
 impl PeerContext {
     /// The levels of this member.
     pub(crate) fn levels(&self) -> Levels {
         Levels {
-            supported: Level::SUPPORTED.0,
+            supported: ClusterLevel::SUPPORTED.0,
             offered: self.directory.offered_level().0,
         }
     }
@@ -39,7 +39,7 @@ impl PeerContext {
     ///
     /// # Errors
     /// The refusal to send.
-    pub(crate) fn check_level(&self, peer: &Peer, supported: Level) -> Result<(), Refusal> {
+    pub(crate) fn check_level(&self, peer: &Peer, supported: ClusterLevel) -> Result<(), Refusal> {
         let level = self.cluster.level();
         if supported >= level {
             return Ok(());

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ferrod_node::MemberId;
 use ferrod_proto::peer::outgoing_envelope::Content;
 use ferrod_proto::peer::{OutgoingEnvelope, Ping, Refusal, Reply, Welcome, refusal::Reason, reply};
-use ferrod_store::Level;
+use ferrod_store::ClusterLevel;
 use futures_util::FutureExt as _;
 use http::uri::PathAndQuery;
 use parking_lot::Mutex;
@@ -55,7 +55,7 @@ struct Accepted {
     /// Responses of this member to requests of the peer.
     responses: mpsc::Sender<Content>,
     /// The highest level that the peer supports.
-    level: Level,
+    level: ClusterLevel,
 }
 
 impl PeerLink {
@@ -328,7 +328,7 @@ impl PeerLink {
             let text = newcomer::has_lived(self.context.local);
             self.context.fatal.send_replace(Some(text));
         }
-        if is_own && Level(refusal.cluster_level) > Level::SUPPORTED {
+        if is_own && ClusterLevel(refusal.cluster_level) > ClusterLevel::SUPPORTED {
             self.context.recovery.stop(refusal.text.clone());
         }
         if refusal.reason() == Reason::Origin && is_own {

@@ -42,11 +42,11 @@ impl FailedDials {
         if std::mem::take(&mut self.is_one_way) {
             return Some(patience);
         }
-        (self.count >= FAILURES_MIN || nobody_listens(error)).then_some(Duration::ZERO)
+        (self.count >= FAILURES_MIN || is_refused(error)).then_some(Duration::ZERO)
     }
 }
 
-fn nobody_listens(error: &LinkError) -> bool {
+fn is_refused(error: &LinkError) -> bool {
     let causes = std::iter::successors(error.source(), |cause| (*cause).source());
     let mut errors = causes.filter_map(|cause| cause.downcast_ref::<io::Error>());
     errors.any(|error| error.kind() == io::ErrorKind::ConnectionRefused)

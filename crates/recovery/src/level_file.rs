@@ -11,7 +11,7 @@ use std::io;
 use std::path::Path;
 
 use ferrod_mvcc::backend::Lmdb;
-use ferrod_store::Level;
+use ferrod_store::ClusterLevel;
 use serde::{Deserialize, Serialize};
 
 use crate::{Contents, StateFile};
@@ -44,7 +44,7 @@ pub fn refuse_newer(member_dir: &Path) -> io::Result<()> {
 ///
 /// # Errors
 /// If the file cannot be written.
-pub fn record(member_dir: &Path, level: Level) -> io::Result<()> {
+pub fn record(member_dir: &Path, level: ClusterLevel) -> io::Result<()> {
     if read(member_dir)? >= level {
         return Ok(());
     }
@@ -59,17 +59,17 @@ pub fn keep_etcd_out(member_dir: &Path) -> io::Result<()> {
     FILE.write(
         member_dir,
         &Recorded {
-            level: Level::FIRST.0,
+            level: ClusterLevel::FIRST.0,
         },
     )
 }
 
-fn read(member_dir: &Path) -> io::Result<Level> {
+fn read(member_dir: &Path) -> io::Result<ClusterLevel> {
     if !FILE.path(member_dir).is_file() {
-        return Ok(Level::FIRST);
+        return Ok(ClusterLevel::FIRST);
     }
     Ok(match FILE.read(member_dir)? {
-        Contents::Valid(Recorded { level }) => Level(level),
-        Contents::Missing | Contents::Damaged => Level::FIRST,
+        Contents::Valid(Recorded { level }) => ClusterLevel(level),
+        Contents::Missing | Contents::Damaged => ClusterLevel::FIRST,
     })
 }

@@ -104,9 +104,9 @@ impl MemberLimits {
         let memory = ferrod_env::process::memory_limit();
         MemberLimits {
             unfinished: Arc::new(UnfinishedRequests::new(runtimes, memory)),
-            unsent: Arc::default(),
-            unsent_of_writes: Arc::default(),
-            unsent_of_others: Arc::default(),
+            unsent: UnsentOfMember::new(memory),
+            unsent_of_writes: UnsentOfMember::new(memory),
+            unsent_of_others: UnsentOfMember::new(memory),
             // Two connections that do not read their responses leave room for the others.
             txn_elements: Arc::new(Semaphore::new(3 * TXN_ELEMENTS_MAX as usize)),
             listings: Arc::new(Semaphore::new(LISTINGS_MAX)),

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use ferrod_proto::etcdserverpb::request_op::Request;
-use ferrod_proto::etcdserverpb::{AlarmType, TxnRequest};
+use ferrod_proto::etcdserverpb::{AlarmType, DeleteRangeRequest, RequestOp, TxnRequest};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -78,6 +78,22 @@ impl WrittenKeys {
     }
 }
 
+/// A transaction that changes nothing and needs no space, but the right to write the first key of
+/// this one.
+pub(crate) fn probe_of_rights(txn: &TxnRequest) -> TxnRequest {
+    let keys = WrittenKeys::of(txn).into_iter();
+    let delete = |(WrittenKeys::One(key) | WrittenKeys::Prefix(key))| RequestOp {
+        request: Some(Request::RequestDeleteRange(DeleteRangeRequest {
+            key,
+            ..DeleteRangeRequest::default()
+        })),
+    };
+    TxnRequest {
+        failure: keys.take(1).map(delete).collect(),
+        ..TxnRequest::default()
+    }
+}
+
 impl HttpHistory {
     /// Notes that keys are written through HTTP.
     pub(crate) fn note(&self, written: &[WrittenKeys]) {
@@ -90,19 +106,24 @@ impl HttpHistory {
         }
     }
 
+    /// How full the store is with a write of this cost. Without a cost or a quota, there is room.
+    pub(crate) fn fill(engine: &Engine, cost: u64) -> Fill {
+        let Some(quota) = engine.limits.quota_bytes.filter(|_| cost > 0) else {
+            return Fill::Low;
+        };
+        if engine.cluster.is_raised(AlarmType::Nospace) {
+            return Fill::Urgent;
+        }
+        let used = engine.backend_sizes().map_or(0, |sizes| sizes.used_bytes);
+        Fill::of(used + cost, quota)
+    }
+
     /// Asks for a compaction if a write of this cost brings the store near its quota, and waits for
     /// it if there is little room left. The write is refused later if there is none.
     pub(crate) async fn make_room(&self, engine: &Engine, cost: u64) {
-        let Some(quota) = engine.limits.quota_bytes.filter(|_| cost > 0) else {
-            return;
-        };
         // The first round that ends may have begun before this write.
         for _ in 0..2 {
-            let used = engine.backend_sizes().map_or(0, |sizes| sizes.used_bytes);
-            let fill = match engine.cluster.is_raised(AlarmType::Nospace) {
-                true => Fill::Urgent,
-                false => Fill::of(used + cost, quota),
-            };
+            let fill = HttpHistory::fill(engine, cost);
             if fill == Fill::Low {
                 return;
             }

@@ -4,8 +4,8 @@
 //! So a connection with too many such bytes must read some of them before it gets further responses.
 //!
 //! The member has a limit for all connections together. Each counts towards it with at most its own
-//! limit, so that a single huge response holds up nobody else. While that limit is exceeded, large
-//! responses wait, and connections that hardly read are closed to make room.
+//! limit, so that a single huge response holds up no other client. While that limit is exceeded, large
+//! responses wait, and connections that hardly read are closed to make room for them.
 //!
 //! There are three accounts of each kind, so that a client which is receiving a long list still gets
 //! its events and the responses to its writes. The rows that writes return are read when the entry is
@@ -20,8 +20,10 @@ use tokio::sync::Notify;
 
 /// Limit of an account of one connection.
 const BYTES_MAX: usize = 64 << 20;
-/// Limit of an account of the member. It takes three connections to exceed it.
-const MEMBER_BYTES_MAX: usize = 2 * BYTES_MAX;
+/// The lowest limit of an account of the member. It takes three connections to exceed it.
+const MEMBER_BYTES_MIN: usize = 2 * BYTES_MAX;
+/// Otherwise the limit is one of so many parts of the member's memory.
+const MEMORY_PARTS: u64 = 8;
 /// A connection with less is taken for one that reads what it gets.
 const IDLE_BYTES_MAX: usize = 64 << 10;
 /// Smaller responses are not counted: their calls need about as much memory in any case.
@@ -31,11 +33,14 @@ pub(crate) const SMALL_BYTES_MAX: usize = 16 << 10;
 /// While the member has no room, a connection must send a part of its responses in this time.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// That part is one of so many.
-const PARTS: usize = 16;
+const PARTS: usize = 64;
 
 /// One account of all connections together.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct UnsentOfMember {
+    bytes_max: isize,
+    /// Number of responses that wait for room.
+    waiting: AtomicUsize,
     /// Two threads may change it in another order than the account of a connection, so it can be
     /// negative for a moment.
     bytes: AtomicIsize,
@@ -69,9 +74,38 @@ pub(crate) enum Room {
     Little,
 }
 
+/// Counts a response that waits for room, until this is dropped.
+struct WaitingResponse<'m>(&'m UnsentOfMember);
+
+impl Drop for WaitingResponse<'_> {
+    fn drop(&mut self) {
+        self.0.waiting.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
 impl UnsentOfMember {
+    /// For a member that may use this much memory, if that is known.
+    pub(crate) fn new(memory: Option<u64>) -> Arc<UnsentOfMember> {
+        let share = isize::try_from(memory.unwrap_or(0) / MEMORY_PARTS).unwrap_or(isize::MAX);
+        Arc::new(UnsentOfMember {
+            bytes_max: share.max(MEMBER_BYTES_MIN.cast_signed()),
+            waiting: AtomicUsize::new(0),
+            bytes: AtomicIsize::new(0),
+            has_room_again: Notify::new(),
+        })
+    }
+
+    fn count_waiting(&self) -> WaitingResponse<'_> {
+        self.waiting.fetch_add(1, Ordering::Relaxed);
+        WaitingResponse(self)
+    }
+
+    fn needs_room(&self) -> bool {
+        self.is_exceeded() && self.waiting.load(Ordering::Relaxed) > 0
+    }
+
     fn is_exceeded(&self) -> bool {
-        self.bytes.load(Ordering::Relaxed) > MEMBER_BYTES_MAX.cast_signed()
+        self.bytes.load(Ordering::Relaxed) > self.bytes_max
     }
 
     /// Notes that the account of a connection has changed.
@@ -79,7 +113,7 @@ impl UnsentOfMember {
         let share = |bytes: usize| bytes.min(BYTES_MAX).cast_signed();
         let change = share(after) - share(before);
         let total = self.bytes.fetch_add(change, Ordering::Relaxed);
-        if (total + change..total).contains(&MEMBER_BYTES_MAX.cast_signed()) {
+        if (total + change..total).contains(&self.bytes_max) {
             self.has_room_again.notify_waiters();
         }
     }
@@ -106,6 +140,7 @@ impl UnsentResponses {
             if self.has_room(room) {
                 return;
             }
+            let _waiting = self.of_member.count_waiting();
             tokio::select! {
                 () = here => {}
                 () = elsewhere => {}
@@ -134,7 +169,7 @@ impl UnsentResponses {
                 .load(Ordering::Relaxed)
                 .wrapping_sub(sent_before);
             let waiting = self.bytes().min(before).min(BYTES_MAX);
-            if waiting >= IDLE_BYTES_MAX && sent < waiting / PARTS && self.of_member.is_exceeded() {
+            if waiting >= IDLE_BYTES_MAX && sent < waiting / PARTS && self.of_member.needs_room() {
                 return self.bytes();
             }
         }

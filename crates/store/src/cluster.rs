@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use arc_swap::ArcSwap;
 use ferrod_auth::AuthState;
 
-use crate::{Alarms, Level, Members};
+use crate::{Alarms, ClusterLevel, Members};
 
 /// The state of the cluster at one applied index.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -51,11 +51,11 @@ impl ClusterView {
     }
 
     /// The last published level of the cluster.
-    pub fn level(&self) -> Level {
-        Level(self.level.load(Ordering::Acquire)).max(Level::FIRST)
+    pub fn level(&self) -> ClusterLevel {
+        ClusterLevel(self.level.load(Ordering::Acquire)).max(ClusterLevel::FIRST)
     }
 
-    pub(crate) fn publish(&self, cluster: Cluster, level: Level) {
+    pub(crate) fn publish(&self, cluster: Cluster, level: ClusterLevel) {
         self.level.store(level.0, Ordering::Release);
         self.current.store(Arc::new(cluster));
     }

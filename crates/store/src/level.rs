@@ -22,16 +22,16 @@ use crate::recover::bad_row;
 
 /// The level of a cluster, or the highest one that a program supports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Level(pub u32);
+pub struct ClusterLevel(pub u32);
 
-impl Level {
+impl ClusterLevel {
     /// The level of releases that know no levels, and of a cluster that has committed none.
-    pub const FIRST: Level = Level(1);
+    pub const FIRST: ClusterLevel = ClusterLevel(1);
 
     /// The highest level that this program supports.
     ///
     /// At level 2, all members stop at what they do not know, and programs of level 1 are kept out.
-    pub const SUPPORTED: Level = Level(2);
+    pub const SUPPORTED: ClusterLevel = ClusterLevel(2);
 
     /// The request that raises a cluster to this level.
     #[must_use]
@@ -46,25 +46,25 @@ impl Level {
     }
 
     /// The level to which a request raises the cluster, if it is of that kind.
-    pub(crate) fn in_request(request: &LeaseCheckpointRequest) -> Option<Level> {
+    pub(crate) fn in_request(request: &LeaseCheckpointRequest) -> Option<ClusterLevel> {
         match request.checkpoints[..] {
             [
                 LeaseCheckpoint {
                     id: 0,
                     remaining_ttl,
                 },
-            ] => remaining_ttl.try_into().ok().map(Level),
+            ] => remaining_ttl.try_into().ok().map(ClusterLevel),
             _ => None,
         }
     }
 
     /// The same for the payload of an entry. Decodes only short ones.
-    pub(crate) fn in_payload(payload: &bytes::Bytes) -> Option<Level> {
+    pub(crate) fn in_payload(payload: &bytes::Bytes) -> Option<ClusterLevel> {
         /// More than a header and this request take.
         const BYTES_MAX: usize = 64;
         let entry = (payload.len() <= BYTES_MAX).then(|| decode_entry(payload.clone()).ok())??;
         match entry.request? {
-            Request::LeaseCheckpoint(request) => Level::in_request(&request),
+            Request::LeaseCheckpoint(request) => ClusterLevel::in_request(&request),
             _ => None,
         }
     }
@@ -74,10 +74,10 @@ impl Level {
     /// # Errors
     /// One for which [`Error::is_from_newer_version`] is true.
     pub fn check_supported(self) -> Result<(), Error> {
-        if self <= Level::SUPPORTED {
+        if self <= ClusterLevel::SUPPORTED {
             return Ok(());
         }
-        let supported = Level::SUPPORTED;
+        let supported = ClusterLevel::SUPPORTED;
         let what = format!("data of cluster level {self} (this program supports {supported})");
         Err(Error::from_newer_version(what))
     }
@@ -87,10 +87,10 @@ impl Level {
     }
 
     /// Reads the level of a database, and checks it.
-    pub(crate) fn stored(read_txn: &dyn ReadTxn) -> Result<Level, Error> {
+    pub(crate) fn stored(read_txn: &dyn ReadTxn) -> Result<ClusterLevel, Error> {
         let row = read_txn.get(Bucket::Meta, LEVEL_KEY);
         let Some(row) = row.map_err(Error::Storage)? else {
-            return Ok(Level::FIRST);
+            return Ok(ClusterLevel::FIRST);
         };
         let number = std::str::from_utf8(row)
             .ok()
@@ -103,21 +103,21 @@ impl Level {
             )
         };
         let level = number
-            .map(Level)
-            .filter(|level| *level >= Level::FIRST)
+            .map(ClusterLevel)
+            .filter(|level| *level >= ClusterLevel::FIRST)
             .ok_or_else(bad)?;
         level.check_supported()?;
         Ok(level)
     }
 }
 
-impl Default for Level {
-    fn default() -> Level {
-        Level::FIRST
+impl Default for ClusterLevel {
+    fn default() -> ClusterLevel {
+        ClusterLevel::FIRST
     }
 }
 
-impl fmt::Display for Level {
+impl fmt::Display for ClusterLevel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
@@ -135,7 +135,7 @@ mod tests {
     use super::*;
     use crate::Store;
 
-    const NEXT: Level = Level(Level::SUPPORTED.0 + 1);
+    const NEXT: ClusterLevel = ClusterLevel(ClusterLevel::SUPPORTED.0 + 1);
 
     fn payload(request: Request) -> Vec<u8> {
         let entry = InternalRaftRequest {
@@ -151,11 +151,13 @@ mod tests {
         let (mut store, _flusher) =
             Store::open(Arc::new(Memory::new()), KeySpaceOptions::default()).unwrap();
         let before = store.summary();
-        store.apply(Level(2).to_request().into()).unwrap();
-        assert_eq!(store.cluster().level(), Level::FIRST);
-        store.apply(Level::FIRST.to_request().into()).unwrap();
+        store.apply(ClusterLevel(2).to_request().into()).unwrap();
+        assert_eq!(store.cluster().level(), ClusterLevel::FIRST);
+        store
+            .apply(ClusterLevel::FIRST.to_request().into())
+            .unwrap();
         store.publish(EntryId { index: 2, term: 1 });
-        assert_eq!(store.cluster().level(), Level(2));
+        assert_eq!(store.cluster().level(), ClusterLevel(2));
         let after = store.summary();
         assert!(
             after != before && after.has_same_data(&before),
@@ -172,7 +174,7 @@ mod tests {
         assert!(error.is_from_newer_version(), "{error}");
         let error = Store::check_known(&payload(NEXT.to_request()).into()).unwrap_err();
         assert!(error.is_from_newer_version(), "{error}");
-        Store::check_known(&payload(Level::SUPPORTED.to_request()).into()).unwrap();
+        Store::check_known(&payload(ClusterLevel::SUPPORTED.to_request()).into()).unwrap();
     }
 
     /// covers: P-14
@@ -199,15 +201,15 @@ mod tests {
         let (mut store, _flusher) =
             Store::open(Arc::new(Memory::new()), KeySpaceOptions::default()).unwrap();
         store.restore_skipped_level([&bytes::Bytes::new()]);
-        assert_eq!(store.cluster().level(), Level::FIRST);
-        store.restore_skipped_level([&payload(Level(2).to_request()).into()]);
-        assert_eq!(store.cluster().level(), Level(2));
+        assert_eq!(store.cluster().level(), ClusterLevel::FIRST);
+        store.restore_skipped_level([&payload(ClusterLevel(2).to_request()).into()]);
+        assert_eq!(store.cluster().level(), ClusterLevel(2));
     }
 
     #[test]
     fn the_entry_never_changes() {
         assert_eq!(
-            payload(Level(2).to_request()),
+            payload(ClusterLevel(2).to_request()),
             b"\x08\x07\x5a\x04\x0a\x02\x10\x02"
         );
     }

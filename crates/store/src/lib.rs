@@ -52,7 +52,7 @@ pub use compat::*;
 pub use convert::query;
 pub use error::Error;
 pub use ferrod_proto::ApiError;
-pub use level::Level;
+pub use level::ClusterLevel;
 pub use member::{Member, Members};
 pub use read::read_txn;
 pub use recover::stored_members;

@@ -25,7 +25,9 @@ pub use membership::{MemberChange, StoredConfState};
 pub use summary::Summary;
 
 use crate::recover::{self, Attachments};
-use crate::{Answer, ApplyResult, Cluster, ClusterView, Error, Level, Recipient, authorize, quota};
+use crate::{
+    Answer, ApplyResult, Cluster, ClusterLevel, ClusterView, Error, Recipient, authorize, quota,
+};
 
 /// The leases. Any thread may read them, only the store changes them.
 pub type SharedLeases = Arc<RwLock<Leases>>;
@@ -59,7 +61,7 @@ pub struct Store {
     keyspace: KeySpace,
     leases: SharedLeases,
     cluster: Cluster,
-    level: Level,
+    level: ClusterLevel,
     published: ClusterView,
     /// Whether `cluster` or `level` has changed since it was last published.
     cluster_changed: bool,
@@ -76,7 +78,7 @@ impl Store {
         options: KeySpaceOptions,
     ) -> Result<(Store, Flusher), Error> {
         // This comes first, because all other rows may have a new format.
-        let level = Level::stored(&*backend.read_txn().map_err(Error::Storage)?)?;
+        let level = ClusterLevel::stored(&*backend.read_txn().map_err(Error::Storage)?)?;
         let mut attachments = Attachments::default();
         let mut visit = |found: ferrod_mvcc::Attachment<'_>| attachments.visit(found);
         let opened = KeySpace::open(backend.clone(), options, &mut visit);
@@ -167,7 +169,7 @@ impl Store {
         if has_unknown_request(payload) {
             return Err(unknown_request());
         }
-        Level::in_payload(payload).map_or(Ok(()), Level::check_supported)
+        ClusterLevel::in_payload(payload).map_or(Ok(()), ClusterLevel::check_supported)
     }
 
     /// Makes up for the entry that raises the level to 2, if it is among these applied ones and had
@@ -177,8 +179,8 @@ impl Store {
         &mut self,
         applied: impl IntoIterator<Item = &'p bytes::Bytes>,
     ) {
-        const SECOND: Level = Level(2);
-        let raises = |payload| Level::in_payload(payload) == Some(SECOND);
+        const SECOND: ClusterLevel = ClusterLevel(2);
+        let raises = |payload| ClusterLevel::in_payload(payload) == Some(SECOND);
         if self.level < SECOND && applied.into_iter().any(raises) {
             self.set_level(SECOND);
             self.publish(self.applied());
@@ -240,7 +242,7 @@ impl Store {
             Request::Compaction(r) => self.compact(&r),
             Request::LeaseGrant(r) => self.lease_grant(&r),
             Request::LeaseRevoke(r) => self.lease_revoke(&r),
-            Request::LeaseCheckpoint(r) => match Level::in_request(&r) {
+            Request::LeaseCheckpoint(r) => match ClusterLevel::in_request(&r) {
                 Some(level) => self.raise_level(level),
                 None => self.lease_checkpoint(&r),
             },

@@ -16,8 +16,9 @@ const MIB: usize = 1 << 20;
 pub(super) const MEMORY_BYTES_MAX: usize = 512 * MIB;
 /// Limit of a refusal, and of what any response needs besides its data.
 const SHORT_RESPONSE_BYTES: usize = 4 << 10;
-/// Limits of a line of the log, and of the audit log, which shows 16 keys of a transaction.
-const LINE_BYTES_MAX: [usize; 2] = [4 << 10, 16 << 10];
+/// Limits of a line of the log, and of the audit log, which shows 512 bytes each of 16 keys of a
+/// transaction. A control character takes six bytes there.
+const LINE_BYTES_MAX: [usize; 2] = [4 << 10, 16 * 512 * 6 + (4 << 10)];
 /// Limit of a line of the metrics.
 const METRIC_BYTES_MAX: usize = 512;
 /// Processor time is counted in steps of 10 ms, and includes work in the background.

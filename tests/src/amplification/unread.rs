@@ -133,7 +133,7 @@ impl Unread {
 /// If not.
 pub fn unread_responses(program: impl Into<Program>, kind: Unread) -> Result<()> {
     run_test(async |folder| {
-        let member = Setup::new(program, folder)?.start()?;
+        let member = Setup::new(small(program.into()), folder)?.start()?;
         let url = member.setup().endpoint();
         let client = Client::connect(&url).await?;
         for number in 0..KEYS {
@@ -184,8 +184,7 @@ pub fn unread_responses(program: impl Into<Program>, kind: Unread) -> Result<()>
 /// If not.
 pub fn unfinished_requests(program: Program) -> Result<()> {
     run_test(async |folder| {
-        let limit = ["prlimit".to_owned(), format!("--data={MEMORY_BYTES_MAX}")];
-        let member = Setup::new(program.launcher(limit.map(Into::into).into()), folder)?.start()?;
+        let member = Setup::new(small(program), folder)?.start()?;
         let url = member.setup().endpoint();
         let begun = Bytes::from(framed(0, &vec![0; MIB - 5])).slice(..MIB - 1);
         let mut unfinished = Vec::new();
@@ -265,6 +264,12 @@ pub fn compressed_requests(program: Program) -> Result<()> {
         Ok(())
     })
     .context("compressed requests")
+}
+
+/// Tells a member that it has little memory, which lowers its limits.
+fn small(program: Program) -> Program {
+    let limit = ["prlimit".to_owned(), format!("--data={MEMORY_BYTES_MAX}")];
+    program.launcher(limit.map(Into::into).into())
 }
 
 fn check_memory(member: &Member) -> Result<()> {

@@ -17,9 +17,9 @@ use crate::harness::{PATIENCE, Program, Setup, run_test};
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
 pub struct BesideOptions {
-    /// The program of etcd 3.4, such as that of Debian's package etcd-server
+    /// The program of etcd 3.4, if not that of `cargo xtask install etcd-3.4`
     #[arg(long)]
-    pub etcd: PathBuf,
+    pub etcd: Option<PathBuf>,
     /// How many random sequences are compared
     #[arg(long, default_value_t = 5)]
     pub seeds: u64,
@@ -35,7 +35,8 @@ const STEPS: usize = 400;
 /// # Errors
 /// If a program is missing, or ferrod differs.
 pub fn run_beside(options: &BesideOptions) -> Result<()> {
-    let etcd = Program::new(&options.etcd).flag("--enable-v2");
+    let etcd = options.etcd.clone().map_or_else(binaries::etcd_3_4, Ok)?;
+    let etcd = Program::new(etcd).flag("--enable-v2");
     let (ferrod, ferroctl) = (Program::ferrod()?, binaries::ferroctl()?);
     let programs = migration::Programs {
         etcd,

@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use ferrod_proto::etcdserverpb::{CompactionRequest, RangeRequest};
+use ferrod_proto::etcdserverpb::{CompactionRequest, DefragmentRequest, RangeRequest};
 
 use super::requests::{node, send};
+use crate::authorization::Admin;
 use crate::harness::{Client, Cluster, Program, Setup, run_test};
 use crate::pages;
 
@@ -82,6 +83,41 @@ pub fn v3_history_stays(ferrod: &Path) -> Result<()> {
         for _ in 0..WRITES {
             node(&url, &request).await?;
         }
+        Ok(())
+    })
+}
+
+/// A write that would bring the store near its quota compacts nothing if it is refused for its user.
+///
+/// # Errors
+/// If it does.
+pub fn a_stranger_compacts_nothing(ferrod: &Path) -> Result<()> {
+    run_test(async |folder| {
+        let member = Setup::new(program(ferrod).flag("--bcrypt-cost=4"), folder)?.start()?;
+        let url = member.setup().endpoint();
+        let client = Client::connect(&url).await?;
+        for _ in 0..WRITES * 5 / 8 {
+            pages::ask(&url, "PUT", "/kv/a", &[b'x'; VALUE_BYTES]).await?;
+        }
+        // The quota counts what is in the database.
+        client
+            .maintenance()
+            .defragment(DefragmentRequest {})
+            .await?;
+        let admin = Admin::enable(client.clone()).await?;
+        let put = pages::ask(&url, "PUT", "/kv/b", &vec![b'x'; QUOTA_BYTES / 3]).await?;
+        ensure!(put.status == 401, "{}", put.text());
+        admin.disable().await?;
+        let first = RangeRequest {
+            key: "a".into(),
+            revision: 2,
+            ..RangeRequest::default()
+        };
+        client
+            .kv()
+            .range(first)
+            .await
+            .context("the first version is gone")?;
         Ok(())
     })
 }

@@ -13,7 +13,7 @@ use ferrod_proto::peer::peer_client::PeerClient;
 use ferrod_proto::peer::{
     self, Envelope, Hello, Incarnation, Lane, Message, Messages, refusal::Reason, reply,
 };
-use ferrod_store::Level;
+use ferrod_store::ClusterLevel;
 use prost::Message as _;
 use tokio_stream::StreamExt;
 
@@ -36,8 +36,8 @@ pub(super) async fn is_refused(members: &Cluster) -> Result<()> {
     let (_, from) = identity(other).await?;
     let honest = Hello {
         levels: Some(Levels {
-            supported: Level::SUPPORTED.0,
-            offered: Level::SUPPORTED.0,
+            supported: ClusterLevel::SUPPORTED.0,
+            offered: ClusterLevel::SUPPORTED.0,
         }),
         cluster,
         from,

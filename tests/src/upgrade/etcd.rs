@@ -6,7 +6,7 @@ use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{
     InternalRaftRequest, LeaseLeasesRequest, PutRequest, RequestHeader,
 };
-use ferrod_store::Level;
+use ferrod_store::ClusterLevel;
 use prost::Message;
 
 use super::{HOLD, stops_and_touches_nothing};
@@ -116,7 +116,7 @@ pub fn applies_the_level_entry(etcd: &Program) -> Result<()> {
             kind: 2,
             to: header.member_id,
             from: header.member_id,
-            entries: [(1, Level::SUPPORTED.to_request()), (2, put)]
+            entries: [(1, ClusterLevel::SUPPORTED.to_request()), (2, put)]
                 .map(entry)
                 .into(),
         };

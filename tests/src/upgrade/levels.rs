@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use ferrod_store::Level;
+use ferrod_store::ClusterLevel;
 
 use super::{HOLD, level, wait_for_level};
 use crate::harness::{Cluster, Program, run_test};
@@ -23,7 +23,7 @@ pub fn rises_when_all_agree(binary: &Path) -> Result<()> {
             .wait_for_log(cluster.leader().await?, "the cluster level stays")
             .await?;
         cluster.stop(2).await?;
-        // Whoever leads now does not know what the third member would say.
+        // The next leader does not know what the third member would say.
         for member in [0, 1] {
             cluster.stop(member).await?;
         }
@@ -41,14 +41,14 @@ pub fn rises_when_all_agree(binary: &Path) -> Result<()> {
 
         cluster.configure(|_, setup| setup.flag("--max-cluster-level=0"));
         cluster.restart(2).await?;
-        wait_for_level(&cluster, Level::SUPPORTED.0).await?;
+        wait_for_level(&cluster, ClusterLevel::SUPPORTED.0).await?;
 
         cluster.add(0, true).await?;
         cluster.restart(3).await?;
         cluster.kill_all()?;
         cluster.configure(|_, setup| setup.flag(HOLD));
         cluster.start_all().await?;
-        wait_for_level(&cluster, Level::SUPPORTED.0).await?;
+        wait_for_level(&cluster, ClusterLevel::SUPPORTED.0).await?;
         cluster
             .wait_for_log(0, "already above --max-cluster-level")
             .await

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use ferrod_env::RealDisk;
 use ferrod_node::{DurableLog, Entry, EntryKind, HardState, LogBatch, LogIndex, ReadyNumber};
 use ferrod_proto::etcdserverpb::InternalRaftRequest;
-use ferrod_store::Level;
+use ferrod_store::ClusterLevel;
 use ferrod_wal::{Batch, Wal, WalOptions};
 use prost::Message as _;
 
@@ -18,7 +18,7 @@ use super::stops_and_touches_nothing;
 use crate::damage::files::member_dir;
 use crate::harness::{Cluster, run_test};
 
-const NEXT: Level = Level(Level::SUPPORTED.0 + 1);
+const NEXT: ClusterLevel = ClusterLevel(ClusterLevel::SUPPORTED.0 + 1);
 
 /// Changes the directory `member`.
 type Change = fn(&Path) -> Result<()>;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
-use ferrod_store::Level;
+use ferrod_store::ClusterLevel;
 
 use super::{HOLD, stops_and_touches_nothing, wait_for_level};
 use crate::binaries;
@@ -45,7 +45,7 @@ pub fn run(options: &Options) -> Result<()> {
         roll(&mut cluster, &new, &load)
             .await
             .context("forward for good")?;
-        wait_for_level(&cluster, Level::SUPPORTED.0).await?;
+        wait_for_level(&cluster, ClusterLevel::SUPPORTED.0).await?;
         keeps_out(&mut cluster, &old, &new).await?;
         load.progress(WRITES).await?;
         let written = load.finish().await?;
@@ -122,6 +122,6 @@ async fn keeps_out(cluster: &mut Cluster, old: &Program, new: &Program) -> Resul
         cluster.id(3).await? == id,
         "it has joined as another member"
     );
-    wait_for_level(cluster, Level::SUPPORTED.0).await?;
+    wait_for_level(cluster, ClusterLevel::SUPPORTED.0).await?;
     cluster.remove(3, 0).await.map(drop)
 }

@@ -60,9 +60,9 @@ const ARROWS: &[(&str, &[&str])] = &[
             // `snapshot restore` and `migrate` need them: the ids of a new cluster, and a check
             // that the server can open the result.
             "config", "store",
-            // `migrate` grants the leases for the TTLs of the v2 API.
-            "lease", // `debug wal-dump` needs it to read the log from the real disk.
-            "env",
+            // `migrate` grants leases for the TTLs of the v2 API, offline commands check the level
+            // of a directory, and `debug wal-dump` reads the log from the real disk.
+            "lease", "recovery", "env",
         ],
     ),
     (

@@ -89,10 +89,11 @@ const END_TO_END: &[(&str, &[EndToEnd])] = &[
     ),
 ];
 
-/// The parts whose one suite needs the programs of the last release.
-const WITH_RELEASED: [(&str, EndToEnd); 2] = [
-    ("life-cycle", ("life cycle", "life-cycle")),
-    ("upgrade", ("rolling upgrade", "upgrade")),
+/// The parts whose one suite needs a tool that the others do not.
+const WITH_TOOL: [(&str, &str, EndToEnd); 3] = [
+    ("life-cycle", "released", ("life cycle", "life-cycle")),
+    ("upgrade", "released", ("rolling upgrade", "upgrade")),
+    ("v2", "etcd-3.4", ("beside etcd 3.4", "beside-v2 --seeds=8")),
 ];
 
 /// Suites that run under one name.
@@ -137,12 +138,10 @@ pub(super) fn all(root: &Path) -> Result<Vec<Part>> {
         let suites = suites.iter().map(|suite| end_to_end(root, suite));
         parts.push(Part::on_programs(root, name, suites.collect()));
     }
-    for (name, suite) in WITH_RELEASED {
+    for (name, tool, suite) in WITH_TOOL {
         let mut suite = end_to_end(root, &suite);
-        // Without the released programs the suite ends here, as not run.
-        suite
-            .commands
-            .insert(0, xtask(root, &["install", "released"]));
+        // Without the tool the suite ends here, as not run.
+        suite.commands.insert(0, xtask(root, &["install", tool]));
         parts.push(Part::on_programs(root, name, vec![suite]));
     }
     parts.extend(software(root));

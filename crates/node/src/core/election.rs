@@ -12,7 +12,7 @@ use crate::{Action, LogIndex, MemberId, NodeConfig, PeerBody, PeerMessage, Term}
 pub(super) enum PendingCampaign {
     Campaign,
     /// In place of a leader that seems to be dead. It begins with pre-votes whatever the
-    /// configuration says, so that one member's mistake deposes nobody.
+    /// configuration says, so that one member's mistake deposes no leader.
     Fast,
     /// The leader has transferred its role to this member; ticks since then. If this member does
     /// not campaign, the leader continues.
@@ -165,7 +165,7 @@ impl Core {
     ///
     /// raft-rs ignores both while it knows a leader, and may have heard from one since it granted
     /// the pre-vote. But the candidate has raised its term by now, which deposes that leader.
-    /// Without the vote, nobody would lead until an election timeout has passed.
+    /// Without the vote, no member would lead until an election timeout has passed.
     pub(super) fn answer_vote(&mut self, request: PeerMessage) {
         let candidacy = (request.from, request.term);
         let is_pre_vote = matches!(request.body, PeerBody::Vote { pre: true, .. });

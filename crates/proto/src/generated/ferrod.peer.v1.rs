@@ -37,7 +37,7 @@ pub struct Hello {
     #[prost(message, optional, tag = "13")]
     pub levels: ::core::option::Option<Levels>,
 }
-/// The levels of a member; `Level` in the crate `store` explains them.
+/// The levels of a member; `ClusterLevel` in the crate `store` explains them.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Levels {
     /// The highest level that its program supports. It is refused in a cluster with a higher one.

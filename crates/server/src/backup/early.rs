@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrod_metrics::Rpc;
 use tokio::sync::Notify;
+use tonic::Status;
 
 use crate::engine::Engine;
 
@@ -34,6 +35,17 @@ impl HeldCalls {
 
     pub(crate) fn holds(&self, rpc: Rpc) -> bool {
         self.is_held.load(Ordering::Acquire) && rpc != Rpc::Snapshot
+    }
+
+    /// Refuses a backup of a member that is not ready, if its log goes on beyond its state. The commit
+    /// index on disk lags, so these entries may be acknowledged writes, or may enable authentication.
+    pub(crate) fn check_backup(&self, log: &ferrod_node::Status) -> Result<(), Status> {
+        if self.is_held.load(Ordering::Acquire) && log.last > log.applied {
+            return Err(Status::failed_precondition(
+                "this member has no majority, and cannot tell whether the end of its log is committed: stop it, and run `ferroctl snapshot save FILE --data-dir DIR`",
+            ));
+        }
+        Ok(())
     }
 
     pub(crate) async fn wait(&self) {
@@ -65,4 +77,23 @@ fn has_caught_up_once(engine: &Engine) -> bool {
     let cluster = engine.cluster.load();
     let local = cluster.members.present.get(&engine.member.0);
     local.is_some_and(|member| !member.client_urls.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use ferrod_node::LogIndex;
+
+    use super::*;
+
+    /// covers: D-26
+    #[test]
+    fn a_member_that_is_not_ready_sends_all_of_its_log_or_nothing() {
+        let (calls, mut log) = (HeldCalls::default(), ferrod_node::Status::default());
+        calls.hold();
+        assert!(calls.check_backup(&log).is_ok());
+        log.last = LogIndex(1);
+        assert!(calls.check_backup(&log).is_err());
+        calls.release();
+        assert!(calls.check_backup(&log).is_ok());
+    }
 }

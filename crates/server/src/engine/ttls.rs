@@ -15,7 +15,7 @@ use ferrod_proto::peer::{
     PeerResponse, TimesToLiveRequest, TimesToLiveResponse, peer_request, peer_response,
 };
 use ferrod_replica::CompletionQueue;
-use ferrod_store::Level;
+use ferrod_store::ClusterLevel;
 use futures_util::{StreamExt, stream};
 
 use super::Engine;
@@ -154,7 +154,7 @@ impl Engine {
     /// that the file or its directory still has it. Releases of level 1 do not compare, so beside
     /// them the leases are left to expire.
     pub(crate) async fn revoke_unused(self: &Arc<Engine>, mut ids: BTreeSet<LeaseId>) {
-        if self.cluster.level() == Level::FIRST {
+        if self.cluster.level() == ClusterLevel::FIRST {
             return;
         }
         ids.retain(|id| {

@@ -45,6 +45,7 @@ pub(super) async fn snapshot(
     _request: SnapshotRequest,
 ) -> Result<Response<ReplyBody>, Status> {
     let engine = call.worker.engine.clone();
+    engine.held_calls.check_backup(&engine.node.status())?;
     let permit = engine.backup_permits.clone().acquire_owned().await;
     let permit = permit.map_err(|_| of(ApiError::Stopped))?;
     // A backup contains what is in the database.

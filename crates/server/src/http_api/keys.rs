@@ -27,7 +27,7 @@ use tonic::Status;
 use super::{basic_auth, body, member_routes};
 use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
-use crate::http_history::WrittenKeys;
+use crate::http_history::{Fill, HttpHistory, WrittenKeys, probe_of_rights};
 
 /// Answers a request to etcd's v2 API.
 pub(super) async fn v2(
@@ -102,6 +102,14 @@ impl KeyCalls {
         headers.map_err(|refused| call_error(refused.clone()))
     }
 
+    /// Refuses a caller who may not write, before anything is compacted for it.
+    async fn check_rights(&self, txn: &TxnRequest) -> Result<(), CallError> {
+        if self.is_auth_enabled() {
+            let _: TxnResponse = self.call(Rpc::Txn, &probe_of_rights(txn)).await?;
+        }
+        Ok(())
+    }
+
     async fn call<Q: Message, A: Message + Default + 'static>(
         &self,
         rpc: Rpc,
@@ -138,18 +146,20 @@ impl V3Calls for KeyCalls {
     async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, CallError> {
         let engine = self.client.engine();
         let (history, written) = (&engine.http_history, WrittenKeys::of(&request));
-        // Where users have rights, only one who has written a key may give up its history.
-        let is_open = !engine.cluster.auth_version().0;
-        if is_open {
-            history.note(&written);
+        let fill = HttpHistory::fill(engine, txn_cost(&request));
+        if fill > Fill::Low {
+            self.check_rights(&request).await?;
+            // After an upgrade the store may be full before any write has succeeded. Where users have
+            // rights, only one who has written a key may give up its history.
+            if fill == Fill::Urgent && !self.is_auth_enabled() {
+                history.note(&written);
+            }
+            history.make_room(engine, txn_cost(&request)).await;
         }
-        history.make_room(engine, txn_cost(&request)).await;
         let leases = engine.dated_leases_of(&written);
         let response: TxnResponse = self.call(Rpc::Txn, &request).await?;
         if response.succeeded {
-            if !is_open {
-                history.note(&written);
-            }
+            history.note(&written);
             engine.revoke_unused(leases).await;
         }
         Ok(response)
@@ -175,8 +185,13 @@ impl V3Calls for KeyCalls {
 
     async fn grant(&self, request: LeaseGrantRequest) -> Result<LeaseGrantResponse, CallError> {
         let engine = self.client.engine();
-        let history = &engine.http_history;
-        history.make_room(engine, LEASE_COST_BYTES).await;
+        if HttpHistory::fill(engine, LEASE_COST_BYTES) > Fill::Low {
+            self.check_rights(&TxnRequest::default()).await?;
+            engine
+                .http_history
+                .make_room(engine, LEASE_COST_BYTES)
+                .await;
+        }
         self.call(Rpc::LeaseGrant, &request).await
     }
 

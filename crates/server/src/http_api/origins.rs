@@ -57,7 +57,7 @@ fn is_foreign<B>(request: &Request<B>) -> bool {
     match (header("sec-fetch-site"), header("origin")) {
         // A page cannot set this header, and it is also right behind a proxy that changes the host.
         (Some(b"same-origin"), _) | (None | Some(b"none"), None) => false,
-        // Somebody follows a link, and its page learns nothing. Scripts and images have no origin
+        // A user follows a link, and its page learns nothing. Scripts and images have no origin
         // either.
         (Some(_), None) => header("sec-fetch-mode") != Some(b"navigate"),
         (Some(_), Some(_)) => true,

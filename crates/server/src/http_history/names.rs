@@ -71,7 +71,13 @@ impl HttpNames {
             self.keys.insert(name.to_owned());
         }
         if self.keys.len() + self.prefixes.len() > NAMES_MAX {
-            self.insert_prefix(&self.common_beginning());
+            match self.common_beginning() {
+                // A slash alone would stand for nearly all keys of the v3 API, too.
+                short if short.len() <= 1 => {
+                    drop(self.keys.pop_first().or_else(|| self.prefixes.pop_first()))
+                }
+                beginning => self.insert_prefix(&beginning),
+            }
         }
     }
 
@@ -87,8 +93,8 @@ impl HttpNames {
         self.prefixes.insert(prefix.to_owned());
     }
 
-    /// The longest beginning that many names share, without the word or number in which they begin
-    /// to differ, because further names will follow.
+    /// The longest beginning that many names share. A shorter one could reach beyond the rights of
+    /// their user.
     fn common_beginning(&self) -> String {
         let names: Vec<&String> = self.keys.union(&self.prefixes).collect();
         let beginnings = names.windows(REPLACED).map(|names| {
@@ -96,13 +102,7 @@ impl HttpNames {
             &names[0][..pairs.take_while(|(a, b)| a == b).count()]
         });
         let longest = beginnings.max_by_key(|name| name.len()).unwrap_or("");
-        let shorter = [
-            longest.trim_end_matches(|c: char| c.is_ascii_alphanumeric()),
-            without_digits(longest),
-        ];
-        // A slash alone would stand for nearly all keys of the v3 API, too.
-        let found = shorter.into_iter().find(|name| name.len() > 1);
-        found.unwrap_or(longest).to_owned()
+        longest.to_owned()
     }
 }
 
@@ -133,6 +133,13 @@ mod tests {
         for key in ["/a/b", "/a/b%FF", "/a", "/d", "/d0", "/q/x", "other"] {
             assert!(!names.contains(key.as_bytes()), "{key}");
         }
+    }
+
+    #[test]
+    fn names_stay_below_the_prefix_of_their_user() {
+        let mut names = HttpNames::default();
+        (0..3 * NAMES_MAX).for_each(|n| names.add_key(format!("/registry/tools{n}").as_bytes()));
+        assert!(names.contains(b"/registry/tools7") && !names.contains(b"/registry/pods/a"));
     }
 
     #[test]

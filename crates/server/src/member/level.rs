@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ferrod_node::{MemberId, Role, Term};
 use ferrod_recovery::level_file;
-use ferrod_store::Level;
+use ferrod_store::ClusterLevel;
 
 use super::data_dir::clear_snap_folder;
 use crate::engine::Engine;
@@ -23,7 +23,7 @@ pub(super) struct LevelKeeper {
     engine: Arc<Engine>,
     member_dir: PathBuf,
     /// The level in the directory; `None` before the first check.
-    recorded: Option<Level>,
+    recorded: Option<ClusterLevel>,
     /// The connected members that keep the level down, as last logged.
     holding: Vec<MemberId>,
 }
@@ -31,19 +31,11 @@ pub(super) struct LevelKeeper {
 impl LevelKeeper {
     /// Records the level with which the member starts.
     pub(super) fn new(engine: Arc<Engine>, member_dir: PathBuf) -> LevelKeeper {
-        let (level, offered) = (engine.cluster.level(), engine.peers.offered_level());
         engine
             .metrics
             .server
             .supported_level
-            .set(Level::SUPPORTED.0.into());
-        if offered < level {
-            tracing::warn!(
-                "cluster-level" = level.0,
-                "max-cluster-level" = offered.0,
-                "the cluster is already above --max-cluster-level, and its level never falls"
-            );
-        }
+            .set(ClusterLevel::SUPPORTED.0.into());
         let mut keeper = LevelKeeper {
             engine,
             member_dir,
@@ -56,7 +48,7 @@ impl LevelKeeper {
 
     /// Runs until the cluster has the highest level that this program supports.
     pub(super) async fn run(mut self) {
-        while self.recorded != Some(Level::SUPPORTED) {
+        while self.recorded != Some(ClusterLevel::SUPPORTED) {
             let pause = if self.check().await {
                 INTERVAL
             } else {
@@ -91,7 +83,7 @@ impl LevelKeeper {
 
     /// The lowest level that the members offer, if all are connected and it is above that of the
     /// cluster. Learners count, because they apply the log, too.
-    fn next_level(&mut self) -> Option<Level> {
+    fn next_level(&mut self) -> Option<ClusterLevel> {
         let (engine, level) = (&self.engine, self.engine.cluster.level());
         let offer = |id: &u64| match MemberId(*id) {
             member if member == engine.member => Some((member, engine.peers.offered_level())),
@@ -106,7 +98,7 @@ impl LevelKeeper {
             .collect::<Option<_>>()?;
         let holding = offers.iter().filter(|(_, offered)| *offered <= level);
         let holding: Vec<_> = holding.map(|(member, _)| *member).collect();
-        if !holding.is_empty() && holding != self.holding && level < Level::SUPPORTED {
+        if !holding.is_empty() && holding != self.holding && level < ClusterLevel::SUPPORTED {
             let members: Vec<_> = holding.iter().map(MemberId::to_string).collect();
             tracing::info!(
                 "cluster-level" = level.0,
@@ -119,7 +111,7 @@ impl LevelKeeper {
         lowest.filter(|lowest| *lowest > level)
     }
 
-    async fn raise(&self, level: Level, term: Term) -> bool {
+    async fn raise(&self, level: ClusterLevel, term: Term) -> bool {
         let proposed = self
             .engine
             .propose_in_term(term, level.to_request(), &Arc::default());
@@ -143,6 +135,14 @@ impl LevelKeeper {
         if let Err(error) = cleared.and_then(|()| level_file::record(&self.member_dir, level)) {
             tracing::warn!(%error, "failed to record the cluster level in the data directory");
             return false;
+        }
+        let offered = self.engine.peers.offered_level();
+        if offered < level {
+            tracing::warn!(
+                "cluster-level" = level.0,
+                "max-cluster-level" = offered.0,
+                "the cluster is already above --max-cluster-level, and its level never falls"
+            );
         }
         if let Some(from) = self.recorded.replace(level) {
             tracing::info!(from = from.0, to = level.0, "raised the cluster level");

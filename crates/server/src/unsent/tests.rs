@@ -4,7 +4,7 @@ use tokio::time::timeout;
 use super::*;
 
 fn connections<const COUNT: usize>() -> [Arc<UnsentResponses>; COUNT] {
-    let member = Arc::default();
+    let member = UnsentOfMember::new(None);
     std::array::from_fn(|_| UnsentResponses::new(&member))
 }
 
@@ -42,10 +42,29 @@ async fn only_connections_that_hardly_read_make_room() {
     let [with_room] = connections();
     let _unread = [&stalled, &third, &with_room].map(|unsent| unsent.add(BYTES_MAX));
     let response = reading.add(BYTES_MAX).unwrap();
+    let mut waiting = Box::pin(idle.room(Room::Much));
+    assert!((&mut waiting).now_or_never().is_none());
+    let not_in_the_way: [_; 3] = connections();
+    let _also_unread = not_in_the_way
+        .each_ref()
+        .map(|unsent| unsent.add(BYTES_MAX));
     let stays = |unsent| {
         timeout(PATIENCE * 5 / 4, UnsentResponses::stalled(unsent)).map(|end| end.is_err())
     };
     let read = async { response.note_sent(BYTES_MAX / PARTS) };
-    let ends = tokio::join!(biased; stays(&reading), stays(&idle), stays(&with_room), stalled.stalled(), read);
-    assert_eq!(ends, (true, true, true, BYTES_MAX, ()));
+    let ends = tokio::join!(biased; stays(&reading), stays(&idle), stays(&with_room), stays(&not_in_the_way[0]), stalled.stalled(), read);
+    assert_eq!(ends, (true, true, true, true, BYTES_MAX, ()));
+}
+
+#[test]
+fn the_limit_grows_with_the_memory() {
+    let member = UnsentOfMember::new(Some(16 << 30));
+    let all: [_; 33] = std::array::from_fn(|_| UnsentResponses::new(&member));
+    let _unread: Vec<_> = all[1..]
+        .iter()
+        .map(|unsent| unsent.add(BYTES_MAX))
+        .collect();
+    assert!(all[0].has_room(Room::Much));
+    let _more = all[0].add(IDLE_BYTES_MAX);
+    assert!(!all[0].has_room(Room::Much));
 }

@@ -8,7 +8,7 @@ use ferrod_mvcc::{Attachment, View};
 
 use super::Store;
 use crate::recover::{self, Attachments};
-use crate::{Cluster, Error, Level};
+use crate::{Cluster, ClusterLevel, Error};
 
 impl Store {
     /// Replaces the whole state by the received snapshot with this index, and publishes it. The
@@ -21,11 +21,11 @@ impl Store {
         // Two closures write to it, one after the other.
         let attachments = RefCell::new(Attachments::default());
         let leases = self.leases.clone();
-        let mut state = (Cluster::default(), Level::FIRST);
+        let mut state = (Cluster::default(), ClusterLevel::FIRST);
         let mut malformed = None;
         let mut visit = |found: Attachment<'_>| attachments.borrow_mut().visit(found);
         let mut small = |read_txn: &dyn ReadTxn| {
-            let read = Level::stored(read_txn).and_then(|level| {
+            let read = ClusterLevel::stored(read_txn).and_then(|level| {
                 let leases = attachments.take().leases(read_txn)?;
                 Ok((leases, (recover::cluster(read_txn)?, level)))
             });

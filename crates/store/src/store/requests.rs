@@ -22,7 +22,7 @@ use crate::answer::header;
 use crate::cluster::is_version;
 use crate::convert::read_error;
 use crate::recover::{CLUSTER_VERSION, DOWNGRADE, DowngradeRow, lease_row_key};
-use crate::{Alarms, Answer, ApplyResult, Effect, Error, Level, Member, Recipient};
+use crate::{Alarms, Answer, ApplyResult, ClusterLevel, Effect, Error, Member, Recipient};
 
 impl Store {
     pub(super) fn compact(&mut self, request: &CompactionRequest) -> Result<ApplyResult, Error> {
@@ -168,7 +168,7 @@ impl Store {
         Ok(self.cluster_effect(ApplyResult::answer(Answer::Stored)))
     }
 
-    pub(super) fn raise_level(&mut self, level: Level) -> Result<ApplyResult, Error> {
+    pub(super) fn raise_level(&mut self, level: ClusterLevel) -> Result<ApplyResult, Error> {
         level.check_supported()?;
         if level > self.level {
             self.set_level(level);
@@ -176,7 +176,7 @@ impl Store {
         Ok(self.cluster_effect(ApplyResult::answer(Answer::Stored)))
     }
 
-    pub(super) fn set_level(&mut self, level: Level) {
+    pub(super) fn set_level(&mut self, level: ClusterLevel) {
         self.put_meta(LEVEL_KEY, level.to_row());
         (self.level, self.cluster_changed) = (level, true);
     }

@@ -11,7 +11,7 @@ use prost::Message;
 
 use super::Store;
 use crate::user_rows::role_row;
-use crate::{Level, Members};
+use crate::{ClusterLevel, Members};
 
 /// The numbers and checksums of a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,7 +60,7 @@ impl Summary {
             auth_revision: auth.revision(),
             users: of_users(&auth),
             leases: of_leases(&Leases::new()),
-            members: of_members(&Members::default(), Level::FIRST),
+            members: of_members(&Members::default(), ClusterLevel::FIRST),
         }
     }
 
@@ -142,10 +142,10 @@ fn of_leases(leases: &Leases) -> u32 {
 
 /// Leaves out names, client URLs and removed members, which older versions of etcd did not keep
 /// reliably in their databases.
-fn of_members(members: &Members, level: Level) -> u32 {
+fn of_members(members: &Members, level: ClusterLevel) -> u32 {
     let mut sum = Checksum::default();
     // Shows a member that has skipped the entry, because it ran a release without levels just then.
-    if level > Level::FIRST {
+    if level > ClusterLevel::FIRST {
         sum.add(level.0.to_be_bytes());
     }
     for member in members.present.values() {

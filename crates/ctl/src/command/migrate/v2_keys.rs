@@ -66,19 +66,14 @@ impl V2Keys {
                 entry.payload = Bytes::new();
             }
         }
-        let first_use = match tree::shows_use(&snapshot.store) {
-            true => Some(from),
-            false => {
-                let used = entries.iter().find(|(_, entry)| entry.is_of_client());
-                used.map(|(index, _)| *index)
-            }
-        };
-        let Some(first_use) = first_use else {
+        let mut first_use = tree::shows_use(&snapshot.store).then_some(from);
+        if first_use.is_none() && !entries.values().any(V2Entry::is_of_client) {
             return Ok(None);
-        };
+        }
         // Only etcd 3.5 stores a term.
         let mut tree = V2Tree::parse(&snapshot.store, term.is_none())?;
-        for entry in entries.into_values() {
+        for (index, entry) in entries {
+            let (is_of_client, before) = (entry.is_of_client(), tree.next_index());
             match entry {
                 V2Entry::Request(request) => request.apply(&mut tree),
                 V2Entry::Change(change) => {
@@ -86,7 +81,15 @@ impl V2Keys {
                     cluster::apply(&mut tree, &change, was_accepted);
                 }
             }
+            // A refused write leaves no trace in a snapshot file. If it counted, members with a longer
+            // log would raise their terms and the others would not, and a stale one could be elected.
+            if is_of_client && tree.next_index() != before {
+                first_use.get_or_insert(index);
+            }
         }
+        let Some(first_use) = first_use else {
+            return Ok(None);
+        };
         let keys = V2Keys {
             tree,
             is_use_committed: first_use <= log.hard_state.commit.max(LogIndex(applied)),

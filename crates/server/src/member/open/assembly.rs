@@ -23,7 +23,7 @@ use ferrod_replica::{
     CompletionQueue, ConfChanges, Lessor, PendingRequests, ReadIndexBatcher, Replica, ReplicaParts,
     StorageQuota,
 };
-use ferrod_store::{ClusterView, Level, SharedLeases, Store};
+use ferrod_store::{ClusterLevel, ClusterView, SharedLeases, Store};
 use tokio::sync::{Notify, Semaphore, mpsc, watch};
 
 use super::{Opened, Stored, settings, users};
@@ -254,7 +254,7 @@ impl SharedParts {
             members_changed: Arc::default(),
             compacted: Arc::default(),
             directory: Arc::new(PeerDirectory::with_level_max(
-                config.cluster_level_max.map(Level),
+                config.cluster_level_max.map(ClusterLevel),
             )),
             recovery: Arc::new(recovery),
             fatal,

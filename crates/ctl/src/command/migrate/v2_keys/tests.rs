@@ -142,3 +142,13 @@ fn members_alone_are_no_use_and_protected_keys_are_refused() {
     let refused = take(&["PUT /2/enabled value=true"]).err().unwrap();
     assert!(refused.contains("protected by its own users"), "{refused}");
 }
+
+#[test]
+fn a_refused_write_is_no_use() {
+    assert!(take(&["DELETE /1/nothing"]).unwrap().is_none());
+    assert!(
+        take(&["PUT /1/a value=x", "DELETE /1/a"])
+            .unwrap()
+            .is_some()
+    );
+}
