@@ -7,6 +7,9 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrod_metrics::Rpc;
+use ferrod_node::{Entry, EntryKind, LogIndex};
+use ferrod_proto::etcdserverpb::internal_raft_request::Request;
+use ferrod_store::Store;
 use tokio::sync::Notify;
 use tonic::Status;
 
@@ -21,6 +24,8 @@ const ELECTIONS_MAX: u32 = 2;
 pub(crate) struct HeldCalls {
     is_held: AtomicBool,
     released: Notify,
+    /// The last entry that takes rights away and was not known as committed at the start.
+    last_restriction: LogIndex,
 }
 
 impl HeldCalls {
@@ -37,14 +42,42 @@ impl HeldCalls {
         self.is_held.load(Ordering::Acquire) && rpc != Rpc::Snapshot
     }
 
-    /// Refuses a backup of a member that is not ready, if its log goes on beyond its state. The commit
-    /// index on disk lags, so these entries may be acknowledged writes, or may enable authentication.
-    pub(crate) fn check_backup(&self, log: &ferrod_node::Status) -> Result<(), Status> {
-        if self.is_held.load(Ordering::Acquire) && log.last > log.applied {
-            return Err(Status::failed_precondition(
-                "this member has no majority, and cannot tell whether the end of its log is committed: stop it, and run `ferroctl snapshot save FILE --data-dir DIR`",
-            ));
+    /// For a member that starts with these entries in its log.
+    pub(crate) fn new(entries: &[Entry], committed: LogIndex) -> HeldCalls {
+        let uncommitted = entries
+            .iter()
+            .rev()
+            .take_while(|entry| entry.index > committed);
+        let restricting = uncommitted.filter(|entry| takes_rights_away(entry));
+        HeldCalls {
+            last_restriction: restricting
+                .map(|entry| entry.index)
+                .max()
+                .unwrap_or_default(),
+            ..HeldCalls::default()
         }
+    }
+
+    /// Checks a backup of a member that is not ready. The commit index on its disk lags, so the
+    /// entries that it has not applied may have been acknowledged.
+    ///
+    /// # Errors
+    /// If one of them may forbid the caller a backup.
+    pub(crate) fn check_backup(&self, log: &ferrod_node::Status) -> Result<(), Status> {
+        const ADVICE: &str =
+            "stop the member, and run `ferroctl snapshot save FILE --data-dir DIR`";
+        if !self.is_held.load(Ordering::Acquire) || log.last <= log.applied {
+            return Ok(());
+        }
+        if log.applied < self.last_restriction {
+            return Err(Status::failed_precondition(format!(
+                "this member has no majority, and cannot tell whether the last change of rights is committed: {ADVICE}"
+            )));
+        }
+        tracing::warn!(
+            entries = log.last.0 - log.applied.0,
+            "this backup lacks the end of the log, which may have acknowledged writes; for all of them, {ADVICE}"
+        );
         Ok(())
     }
 
@@ -55,6 +88,21 @@ impl HeldCalls {
             released.await;
         }
     }
+}
+
+/// Whether an entry can end a caller's right to a backup, which needs the role `root`.
+fn takes_rights_away(entry: &Entry) -> bool {
+    let decoded = (entry.kind == EntryKind::Normal).then(|| Store::decode(entry.payload.clone()));
+    matches!(
+        decoded.and_then(|decoded| decoded.ok()?.request),
+        Some(
+            Request::AuthEnable(_)
+                | Request::AuthUserDelete(_)
+                | Request::AuthUserChangePassword(_)
+                | Request::AuthUserRevokeRole(_)
+                | Request::AuthRoleDelete(_)
+        )
+    )
 }
 
 /// Waits until the member has no leader although it has had time to find one, and has a state that
@@ -81,19 +129,37 @@ fn has_caught_up_once(engine: &Engine) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use ferrod_node::LogIndex;
+    use ferrod_node::Term;
+    use ferrod_proto::etcdserverpb::{AuthEnableRequest, InternalRaftRequest, PutRequest};
+    use prost::Message as _;
 
     use super::*;
 
     /// covers: D-26
     #[test]
-    fn a_member_that_is_not_ready_sends_all_of_its_log_or_nothing() {
-        let (calls, mut log) = (HeldCalls::default(), ferrod_node::Status::default());
-        calls.hold();
-        assert!(calls.check_backup(&log).is_ok());
-        log.last = LogIndex(1);
-        assert!(calls.check_backup(&log).is_err());
-        calls.release();
-        assert!(calls.check_backup(&log).is_ok());
+    fn no_backup_is_sent_while_authentication_may_have_been_enabled() {
+        let sends_backup = |request| {
+            let payload = InternalRaftRequest {
+                request: Some(request),
+                ..InternalRaftRequest::default()
+            };
+            let entry = Entry {
+                index: LogIndex(1),
+                term: Term(1),
+                kind: EntryKind::Normal,
+                payload: payload.encode_to_vec().into(),
+            };
+            let log = ferrod_node::Status {
+                last: entry.index,
+                ..ferrod_node::Status::default()
+            };
+            let calls = HeldCalls::new(&[entry], LogIndex::ZERO);
+            calls.hold();
+            calls.check_backup(&log).is_ok()
+        };
+        assert!(sends_backup(Request::Put(PutRequest::default())));
+        assert!(!sends_backup(Request::AuthEnable(
+            AuthEnableRequest::default()
+        )));
     }
 }

@@ -86,6 +86,7 @@ pub(super) fn start(
     let since_epoch = shared.clock.wall().duration_since(UNIX_EPOCH);
     let millis = since_epoch.unwrap_or_default().as_millis() as u64;
     let committed_at_start = opened.recovered.hard_state().commit;
+    let held_calls = backup::HeldCalls::new(opened.recovered.entries(), committed_at_start);
     let machine = shared.replica(config, store, completion_queues.clone());
     let summaries = machine.summaries();
     let node = Node::start(NodeParts {
@@ -135,6 +136,7 @@ pub(super) fn start(
         password_work: PasswordWork::new(passwords, runtimes, config.request_timeout()),
         audit_log: audit_log.map(Arc::new),
         tracer: tracer.map(Arc::new),
+        held_calls,
         random,
     };
     let ids = RequestIds::new(shared.member, millis);
@@ -175,6 +177,7 @@ struct CallServices {
     password_work: PasswordWork,
     audit_log: Option<Arc<AuditLog>>,
     tracer: Option<Arc<Tracer>>,
+    held_calls: backup::HeldCalls,
     random: RealRandom,
 }
 
@@ -423,7 +426,7 @@ impl SharedParts {
             disk_full: self.disk_full,
             compacted: self.compacted,
             backup_permits: Arc::new(Semaphore::new(backup::SENT_MAX)),
-            held_calls: backup::HeldCalls::default(),
+            held_calls: calls.held_calls,
             metrics: self.metrics,
             audit_log: calls.audit_log,
             tracer: calls.tracer,
