@@ -11,7 +11,7 @@ use crate::{LogIndex, MemberId, Term};
 
 /// Minimum number of voters for a recovery. With fewer, there is no quorum without the member that
 /// has lost its log.
-pub const RECOVERY_VOTERS_MIN: usize = 3;
+pub const RECOVERY_VOTERS_MIN: usize = ferrod_raftlog::RECOVERY_VOTERS_MIN;
 
 /// A voter's answer to a recovering member. Term and removals never decrease, so an old answer is
 /// still a lower limit.

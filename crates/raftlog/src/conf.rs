@@ -5,6 +5,9 @@ use prost::Message as _;
 
 use crate::MemberId;
 
+/// Minimum number of voters that have a quorum without one that has lost its log.
+pub const RECOVERY_VOTERS_MIN: usize = 3;
+
 /// The voters and learners of a cluster.
 ///
 /// The state machine stores it together with the applied index, and passes it back at the start.

@@ -56,7 +56,7 @@ mod record;
 mod recovered;
 
 pub use batch::LogBatch;
-pub use conf::{ConfChange, ConfChangeKind, ConfState};
+pub use conf::{ConfChange, ConfChangeKind, ConfState, RECOVERY_VOTERS_MIN};
 pub use dump::{Dump, dump};
 pub use durable_log::{DurableLog, ForceNewClusterStats, OpenedLog, WriteStats};
 pub use entry::{Entry, EntryKind, HardState, SnapshotMeta};

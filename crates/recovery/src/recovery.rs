@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrod_logging::error_chain;
 use ferrod_mvcc::backend::Lmdb;
-use ferrod_node::RECOVERY_VOTERS_MIN;
+use ferrod_raftlog::RECOVERY_VOTERS_MIN;
 use ferrod_store::ClusterView;
 use tokio::sync::watch;
 

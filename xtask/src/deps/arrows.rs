@@ -35,7 +35,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "store", "watch",
         ],
     ),
-    ("recovery", &["env", "logging", "mvcc", "node", "store"]),
+    ("recovery", &["env", "logging", "mvcc", "raftlog", "store"]),
     (
         "peer",
         &[
