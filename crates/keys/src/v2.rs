@@ -191,5 +191,7 @@ fn json_line(value: &impl Serialize) -> String {
     let mut line =
         serde_json::to_string(value).expect("the types have no maps, so they can be encoded");
     line.push('\n');
+    // A response may wait long for its client, and counts only with its length.
+    line.shrink_to_fit();
     line
 }

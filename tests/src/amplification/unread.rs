@@ -22,6 +22,8 @@ use crate::transport::compressed;
 
 const MIB: usize = 1 << 20;
 const CONNECTIONS: usize = 12;
+/// Pause between the requests of one more client.
+const LATE_PAUSE: std::time::Duration = std::time::Duration::from_millis(500);
 /// The keys `/k/0` and so on have a MiB each.
 const KEYS: usize = 4;
 
@@ -133,7 +135,10 @@ impl Unread {
 /// If not.
 pub fn unread_responses(program: impl Into<Program>, kind: Unread) -> Result<()> {
     run_test(async |folder| {
-        let member = Setup::new(small(program.into()), folder)?.start()?;
+        // This gives the smallest accounts, too. The limit counts mapped memory, which is far more than
+        // the resident memory that is checked here.
+        let program = with_memory(program.into(), 2 * MEMORY_BYTES_MAX);
+        let member = Setup::new(program, folder)?.start()?;
         let url = member.setup().endpoint();
         let client = Client::connect(&url).await?;
         for number in 0..KEYS {
@@ -150,13 +155,16 @@ pub fn unread_responses(program: impl Into<Program>, kind: Unread) -> Result<()>
                 unread.push(connection.send(method, path, headers, body.clone()).await);
             }
         }
-        let has_closed = poll(PATIENCE, async || match check_memory(&member) {
-            Ok(()) => member
-                .setup()
-                .log()
-                .contains("does not read its responses")
-                .then_some(Ok(())),
-            grown => Some(grown),
+        let late = Connection::open(&url).await?;
+        let has_closed = poll(PATIENCE, async || {
+            // Connections are closed only while a request waits for room.
+            tokio::time::sleep(LATE_PAUSE).await;
+            unread.push(late.send(method, path, headers, body.clone()).await);
+            let is_closed = member.setup().log().contains("does not read its responses");
+            match check_memory(&member) {
+                Ok(()) => is_closed.then_some(Ok(())),
+                grown => Some(grown),
+            }
         });
         has_closed.await.context("no connection is closed")??;
         let (method, path, body) = Unread::Range.request();
@@ -184,7 +192,7 @@ pub fn unread_responses(program: impl Into<Program>, kind: Unread) -> Result<()>
 /// If not.
 pub fn unfinished_requests(program: Program) -> Result<()> {
     run_test(async |folder| {
-        let member = Setup::new(small(program), folder)?.start()?;
+        let member = Setup::new(with_memory(program, MEMORY_BYTES_MAX), folder)?.start()?;
         let url = member.setup().endpoint();
         let begun = Bytes::from(framed(0, &vec![0; MIB - 5])).slice(..MIB - 1);
         let mut unfinished = Vec::new();
@@ -267,8 +275,8 @@ pub fn compressed_requests(program: Program) -> Result<()> {
 }
 
 /// Tells a member that it has little memory, which lowers its limits.
-fn small(program: Program) -> Program {
-    let limit = ["prlimit".to_owned(), format!("--data={MEMORY_BYTES_MAX}")];
+fn with_memory(program: Program, bytes: usize) -> Program {
+    let limit = ["prlimit".to_owned(), format!("--data={bytes}")];
     program.launcher(limit.map(Into::into).into())
 }
 
