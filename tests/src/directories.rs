@@ -24,7 +24,9 @@ pub use examples::run_page;
 pub use lifetimes::ttls;
 pub use recorded::{Options, as_recorded, run};
 pub use sizes::limits;
-pub use space::{a_stranger_compacts_nothing, v3_history_stays, writers_go_on};
+pub use space::{
+    a_stranger_compacts_nothing, an_old_alarm_is_cleared, v3_history_stays, writers_go_on,
+};
 
 /// Requests that no well-behaved client sends get an error, and leave the keys as they are.
 ///

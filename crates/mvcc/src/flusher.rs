@@ -224,6 +224,7 @@ impl Flusher {
         if is_new {
             self.add_applied(&view, ops);
         }
+        *shared.sizes_before_commit.lock() = Some(shared.backend.sizes()?);
         self.commit(&changes)?;
         changes.ops.clear();
         changes.ops.shrink_to(OPS_KEPT_MAX);
@@ -234,8 +235,7 @@ impl Flusher {
         self.revision = view.revision;
         let flushed_index = &self.shared.flushed_index;
         flushed_index.store(view.applied.index, Ordering::Release);
-        let unflushed_bytes = &self.shared.unflushed_bytes;
-        unflushed_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        shared.count_as_flushed(bytes);
         if is_new || self.wanted {
             let (revision, view_number) = (self.revision, self.view_number);
             // When the last flush is done, the owner is gone.

@@ -137,6 +137,7 @@ impl KeySpace {
             compaction_finished: AtomicI64::new(marks.finished),
             flushed_index: AtomicU64::new(marks.applied.index),
             unflushed_bytes: AtomicUsize::new(0),
+            sizes_before_commit: Mutex::default(),
             flush_bytes: AtomicUsize::new(options.flush_bytes),
             deletes_pending: AtomicUsize::new(0),
             deletes_awaited: AtomicUsize::new(0),

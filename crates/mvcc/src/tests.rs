@@ -6,6 +6,7 @@ mod hashes;
 mod measure;
 mod model;
 mod property;
+mod sizes;
 mod text;
 mod threads;
 mod transfer;

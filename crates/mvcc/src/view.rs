@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 
-use crate::backend::Backend;
+use crate::backend::{Backend, Sizes};
 use crate::compaction_hashes::CompactionHashes;
 use crate::flush_channel::FlushSignal;
 use crate::index::Index;
@@ -160,6 +160,15 @@ impl Views {
     pub fn unflushed_bytes(&self) -> usize {
         self.shared.unflushed_bytes.load(Ordering::Relaxed)
     }
+
+    /// Returns the sizes of the backend plus the rows that wait to be written to it. Each row
+    /// counts once, also while a flush moves it.
+    ///
+    /// # Errors
+    /// Those of the backend.
+    pub fn sizes(&self) -> Result<Sizes, crate::Error> {
+        self.shared.sizes()
+    }
 }
 
 /// A caller that waits for the deletes of compactions.
@@ -187,6 +196,8 @@ pub(crate) struct SharedState {
     pub(crate) compaction_finished: AtomicI64,
     pub(crate) flushed_index: AtomicU64,
     pub(crate) unflushed_bytes: AtomicUsize,
+    /// The sizes of the backend before a commit whose rows still count as unflushed.
+    pub(crate) sizes_before_commit: Mutex<Option<Sizes>>,
     /// Unflushed bytes at which a flush is due.
     pub(crate) flush_bytes: AtomicUsize,
     /// Number of superseded rows that the flusher has not deleted yet.
@@ -204,6 +215,24 @@ pub(crate) struct SharedState {
 }
 
 impl SharedState {
+    pub(crate) fn sizes(&self) -> Result<Sizes, crate::Error> {
+        // No flush begins or ends between the two readings.
+        let before_commit = self.sizes_before_commit.lock();
+        let stored = before_commit.map_or_else(|| self.backend.sizes(), Ok)?;
+        let unflushed = self.unflushed_bytes.load(Ordering::Relaxed) as u64;
+        Ok(Sizes {
+            allocated_bytes: stored.allocated_bytes + unflushed,
+            used_bytes: stored.used_bytes + unflushed,
+        })
+    }
+
+    /// Moves rows that were just committed from the unflushed bytes to the sizes of the backend.
+    pub(crate) fn count_as_flushed(&self, bytes: usize) {
+        let mut before_commit = self.sizes_before_commit.lock();
+        self.unflushed_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        *before_commit = None;
+    }
+
     pub(crate) fn deletes_pending(&self) -> usize {
         self.deletes_pending.load(Ordering::Relaxed)
     }

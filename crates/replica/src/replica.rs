@@ -274,8 +274,7 @@ impl Replica {
     fn apply_step(&mut self, entries: &mut std::vec::IntoIter<Entry>) -> Result<(), BoxError> {
         // Rows that could fill the memory were published with earlier steps.
         self.parts.store.keyspace().wait_for_room()?;
-        let stored_bytes = self.parts.quota.backend.sizes()?.used_bytes
-            + self.parts.store.keyspace().unflushed_bytes() as u64;
+        let stored_bytes = self.parts.store.keyspace().views().sizes()?.used_bytes;
         let mut batch = BatchResults {
             stored_bytes,
             answers: Vec::with_capacity(entries.len()),

@@ -35,7 +35,7 @@ use ferrod_replica::{
 use ferrod_store::{ClusterView, SharedLeases};
 use tokio::sync::{Notify, Semaphore};
 
-pub(crate) use flush::{CompactionWork, FlushLoop};
+pub(crate) use flush::{CompactionWork, FlushLoop, flush_bytes_range};
 pub(crate) use leases::{ForwardedRenewal, RenewalQueue, forward_renewals};
 pub(crate) use observer::NodeObserver;
 pub(crate) use reconfiguration::Reachable;

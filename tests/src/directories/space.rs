@@ -3,7 +3,10 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use ferrod_proto::etcdserverpb::{CompactionRequest, DefragmentRequest, RangeRequest};
+use ferrod_proto::etcdserverpb::alarm_request::AlarmAction;
+use ferrod_proto::etcdserverpb::{
+    AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, RangeRequest,
+};
 
 use super::requests::{node, send};
 use crate::authorization::Admin;
@@ -84,6 +87,29 @@ pub fn v3_history_stays(ferrod: &Path) -> Result<()> {
             node(&url, &request).await?;
         }
         Ok(())
+    })
+}
+
+/// A member was stopped between its compaction and the end of the alarm. The writers go on.
+///
+/// # Errors
+/// If a write is refused.
+pub fn an_old_alarm_is_cleared(ferrod: &Path) -> Result<()> {
+    run_test(async |folder| {
+        let setup = Setup::new(program(ferrod), folder)?;
+        let (member, url) = (setup.start()?, setup.endpoint());
+        node(&url, "PUT /a value=1").await?;
+        node(&url, "PUT /a value=2").await?;
+        let alarm = AlarmRequest {
+            action: AlarmAction::Activate as i32,
+            member_id: 1,
+            alarm: AlarmType::Nospace as i32,
+        };
+        let client = Client::connect(&url).await?;
+        client.maintenance().alarm(alarm).await?;
+        member.kill()?;
+        let _member = setup.start()?;
+        node(&url, "PUT /a value=3").await.map(drop)
     })
 }
 

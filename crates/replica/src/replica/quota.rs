@@ -11,7 +11,7 @@ use ferrod_store::Answer;
 pub struct StorageQuota {
     /// The limit in bytes; `None` means no limit.
     pub bytes: Option<u64>,
-    /// Reports the size of the database.
+    /// The database. The size that counts is that of the key space, with its unflushed rows.
     pub backend: Arc<dyn Backend>,
     /// Set when the quota is exceeded, so that the server raises the alarm.
     pub exceeded: Arc<AtomicBool>,

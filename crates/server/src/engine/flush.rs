@@ -1,5 +1,6 @@
 //! The thread that writes to the database: flushes, and deletes superseded rows after compactions.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
@@ -15,9 +16,13 @@ use tokio::sync::{Notify, watch};
 /// to apply.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Maximum of the unflushed bytes at which a flush is due. The minimum is the default of the key
-/// space.
+/// Maximum of the unflushed bytes at which a flush is due.
 const FLUSH_BYTES_MAX: usize = 12 << 20;
+
+/// Rows take more space in the database than in memory, so the size that counts for the quota jumps
+/// at each flush. A flush of this fraction of the quota cannot jump from the level at which
+/// `/v2` writers wait for a compaction to the quota.
+const FLUSHES_PER_QUOTA: u64 = 16;
 
 /// Flushes should be at least this far apart, because the sync of each delays those of the log. If
 /// rows come so fast that they would be closer together, more of them are flushed at a time.
@@ -37,6 +42,8 @@ pub(crate) struct FlushLoop {
     pub(crate) flusher: Flusher,
     /// The configured pause between deletes. It is never shortened.
     pub(crate) fixed_pause: Option<Duration>,
+    /// See [`flush_bytes_range`].
+    pub(crate) flush_bytes: RangeInclusive<usize>,
     /// When the last flush that has written rows began.
     pub(crate) last_flush: Duration,
     /// The time of the next deletes.
@@ -111,7 +118,7 @@ impl FlushLoop {
         }
         if progress.bytes_written > 0 {
             let since = began.saturating_sub(self.last_flush);
-            let bytes = flush_bytes(progress.bytes_written, since);
+            let bytes = flush_bytes(progress.bytes_written, since, &self.flush_bytes);
             self.flusher.set_flush_bytes(bytes);
             self.last_flush = began;
         }
@@ -174,12 +181,19 @@ impl FlushLoop {
     }
 }
 
+/// Returns the range of unflushed bytes at which a flush is due, for a store with this quota.
+pub(crate) fn flush_bytes_range(quota: Option<u64>) -> RangeInclusive<usize> {
+    let share = quota.and_then(|quota| usize::try_from(quota / FLUSHES_PER_QUOTA).ok());
+    let max = share.map_or(FLUSH_BYTES_MAX, |share| share.clamp(1, FLUSH_BYTES_MAX));
+    KeySpaceOptions::default().flush_bytes.min(max)..=max
+}
+
 /// Returns the unflushed bytes at which the next flush is due, if this many bytes were written in
 /// this time.
-fn flush_bytes(written: usize, time: Duration) -> usize {
+fn flush_bytes(written: usize, time: Duration, range: &RangeInclusive<usize>) -> usize {
     let per_second = written as f64 / time.as_secs_f64();
     let bytes = per_second * FLUSHES_APART.as_secs_f64();
-    (bytes as usize).clamp(KeySpaceOptions::default().flush_bytes, FLUSH_BYTES_MAX)
+    (bytes as usize).clamp(*range.start(), *range.end())
 }
 
 /// Duration and size of one compaction.
@@ -217,7 +231,7 @@ mod tests {
     fn rows_that_come_fast_are_flushed_together() {
         let mib = |written: usize, millis| {
             let time = Duration::from_millis(millis);
-            flush_bytes(written << 20, time) as f64 / f64::from(1 << 20)
+            flush_bytes(written << 20, time, &flush_bytes_range(None)) as f64 / f64::from(1 << 20)
         };
         assert_eq!(mib(1, 5_000), 2.0);
         assert_eq!(mib(2, 100), 2.0);
@@ -225,5 +239,13 @@ mod tests {
         assert_eq!(mib(5, 50), 5.0);
         assert_eq!(mib(60, 1), 12.0);
         assert_eq!(mib(1, 0), 12.0);
+    }
+
+    #[test]
+    fn a_flush_is_small_against_the_quota() {
+        assert_eq!(flush_bytes_range(Some(2 << 30)), flush_bytes_range(None));
+        assert_eq!(flush_bytes_range(Some(64 << 20)), 2 << 20..=4 << 20);
+        assert_eq!(flush_bytes_range(Some(4 << 20)), 256 << 10..=256 << 10);
+        assert_eq!(flush_bytes_range(Some(1)), 1..=1);
     }
 }

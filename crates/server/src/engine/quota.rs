@@ -23,13 +23,12 @@ impl Engine {
     /// defragmentation. But pages that a compaction has freed are reused, so they are available for
     /// new data.
     pub(crate) fn backend_sizes(&self) -> Result<Sizes, RequestError> {
-        let sizes = self.backend.sizes();
+        let sizes = self.views.sizes();
         let sizes = sizes.map_err(|error| RequestError::backend(&error))?;
-        let waiting_bytes = self.views.unflushed_bytes() as u64;
         let without_spare = sizes.allocated_bytes.saturating_sub(SPARE_BYTES);
         Ok(Sizes {
-            allocated_bytes: without_spare.max(sizes.used_bytes) + waiting_bytes,
-            used_bytes: sizes.used_bytes + waiting_bytes,
+            allocated_bytes: without_spare.max(sizes.used_bytes),
+            ..sizes
         })
     }
 
@@ -66,8 +65,13 @@ impl Engine {
     }
 
     /// Raises the alarm, if applied requests have exceeded the quota.
+    ///
+    /// The rows of a compaction that this member has not deleted yet are no reason: a member with
+    /// a slow disk would stop the writes of a cluster that has room.
     pub(crate) async fn raise_if_exceeded(&self, completions: &Arc<CompletionQueue>) {
+        let is_deleting = self.views.compaction_finished() < self.views.load().compacted();
         if self.quota_exceeded.swap(false, Ordering::Relaxed)
+            && !is_deleting
             && !self.cluster.is_raised(AlarmType::Nospace)
         {
             self.raise_no_space(completions).await;

@@ -31,7 +31,9 @@ use crate::audit::AuditLog;
 use crate::backup;
 use crate::corruption_check;
 use crate::dashboard::MemberReports;
-use crate::engine::{CompactionWork, Engine, FlushLoop, NodeObserver, RenewalQueue};
+use crate::engine::{
+    CompactionWork, Engine, FlushLoop, NodeObserver, RenewalQueue, flush_bytes_range,
+};
 use crate::error::Error;
 use crate::grpc::ServingState;
 use crate::http_api::BasicTokens;
@@ -329,6 +331,7 @@ impl SharedParts {
         FlushLoop {
             flusher,
             fixed_pause: config.compaction.sleep_interval,
+            flush_bytes: flush_bytes_range(config.storage.quota.bytes()),
             deletes_from: Duration::ZERO,
             last_flush: Duration::ZERO,
             compaction: CompactionWork::default(),

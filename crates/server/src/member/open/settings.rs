@@ -7,7 +7,7 @@ use ferrod_config::{Config, Gate, MemberUrl};
 use ferrod_node::{MemberId, Severity};
 use ferrod_peer::ENVELOPE_BYTES;
 
-use crate::engine::RequestLimits;
+use crate::engine::{RequestLimits, flush_bytes_range};
 
 /// The expiry of leases. If the feature gate is enabled, the remaining time of long leases is
 /// recorded regularly.
@@ -27,6 +27,7 @@ pub(super) fn key_space(config: &Config) -> ferrod_mvcc::KeySpaceOptions {
     let delete_rows_max = config.compaction.batch_limit;
     ferrod_mvcc::KeySpaceOptions {
         delete_rows_max: delete_rows_max.unwrap_or(options.delete_rows_max),
+        flush_bytes: *flush_bytes_range(config.storage.quota.bytes()).start(),
         ..options
     }
 }

@@ -142,8 +142,10 @@ impl HttpCompactor {
         let used = self.used();
         self.floor = self.floor.min(used);
         // If the live keys take most of the quota, the history may grow into half of the rest.
-        let is_due =
+        let is_full =
             self.fill(needed) > Fill::Low && used + needed >= self.floor.midpoint(self.quota);
+        // The alarm may be that of another member, or from before a restart.
+        let is_due = is_full || self.engine.cluster.is_raised(AlarmType::Nospace);
         let pauses = self.fruitless.is_some_and(|(then, compacted)| {
             self.engine.clock.now() < then + RETRY_PAUSE && self.compacted() == compacted
         });

@@ -1,0 +1,86 @@
+//! Bad input, and requests that would take too much.
+
+use ferrod_tests::{answers, bad_input, large_responses, limits};
+
+use crate::FERROD;
+
+/// covers: P-A-09, U-03, U-04, U-06
+#[test]
+fn bad_input_is_refused_with_a_reason() {
+    let options = bad_input::Options {
+        subject: Some(FERROD.into()),
+        ..Default::default()
+    };
+    bad_input::run(&options).unwrap();
+}
+
+/// Each revision is a watch response of its own, no message is too long for its client, and
+/// streamed ranges are sorted.
+#[test]
+fn answers_are_cut_and_sorted_as_clients_expect() {
+    answers::run(FERROD.as_ref()).unwrap();
+}
+
+/// covers: D-13
+#[test]
+fn idle_connections_do_not_end_a_member() {
+    limits::idle_connections(FERROD.as_ref()).unwrap();
+}
+
+/// covers: U-05
+#[test]
+fn silent_connections_do_not_stop_monitoring() {
+    limits::silent_monitoring(FERROD.as_ref()).unwrap();
+}
+
+/// covers: D-12
+#[test]
+fn a_compaction_makes_room_under_the_quota() {
+    limits::old_versions(FERROD.as_ref()).unwrap();
+}
+
+/// covers: D-12
+#[test]
+fn the_smallest_quota_leaves_room_for_some_keys() {
+    limits::smallest_quota(FERROD.as_ref()).unwrap();
+}
+
+/// `e2e amplification` has all requests, at a larger size.
+/// covers: U-15
+#[test]
+fn large_requests_cost_little_more_than_their_size() {
+    let only = [
+        "gRPC header",
+        "long path",
+        "long host",
+        "/v3/kv/range ",
+        "KV/Txn Many",
+        "/readyz",
+    ];
+    let options = ferrod_tests::amplification::Options {
+        bytes: 100_000,
+        only: only.map(String::from).into(),
+        time: false,
+        subject: Some(FERROD.into()),
+    };
+    assert!(ferrod_tests::amplification::large_requests(&options).unwrap() > 100);
+}
+
+/// covers: U-14
+#[test]
+fn unread_responses_of_many_connections_are_bounded() {
+    use ferrod_tests::amplification::{Unread, unread_responses};
+    unread_responses(FERROD, Unread::TxnThatReads).unwrap();
+}
+
+/// covers: U-13
+#[test]
+fn a_short_transaction_cannot_exhaust_the_members() {
+    large_responses::are_refused_on_all_members_alike(FERROD.as_ref()).unwrap();
+}
+
+/// covers: U-13
+#[test]
+fn unread_responses_to_writes_are_bounded() {
+    large_responses::that_are_not_read_are_bounded(FERROD.as_ref()).unwrap();
+}

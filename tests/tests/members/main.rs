@@ -1,0 +1,16 @@
+//! End-to-end tests that need only ferrod. `cargo xtask e2e` runs longer ones, and comparisons with
+//! etcd.
+
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod access;
+mod clusters;
+mod durability;
+mod http;
+mod limits;
+mod programs;
+mod proxying;
+mod running;
+
+const FERROD: &str = env!("CARGO_BIN_EXE_ferrod-under-test");
+const FERROCTL: &str = env!("CARGO_BIN_EXE_ferroctl-under-test");
