@@ -16,7 +16,9 @@ use crate::unsent::{UnsentOfMember, UnsentResponses};
 pub(crate) const TXN_ELEMENTS_MAX: u32 = 1 << 17;
 
 /// Limit of the HTTP requests that collect lists of keys at the same time.
-const LISTINGS_MAX: usize = 8;
+const LISTINGS_MAX: u64 = 8;
+/// A member with little memory collects one list for each of so many bytes, and at least two.
+const MEMORY_PER_LISTING: u64 = 256 << 20;
 
 /// Limit of the memory for the highly compressed requests of one connection.
 const INFLATED_BYTES_MAX: usize = 64 << 20;
@@ -102,6 +104,7 @@ impl MemberLimits {
     /// For a member with so many runtimes.
     pub(crate) fn new(runtimes: usize) -> MemberLimits {
         let memory = ferrod_env::process::memory_limit();
+        let listings = memory.map_or(LISTINGS_MAX, |bytes| bytes / MEMORY_PER_LISTING);
         MemberLimits {
             unfinished: Arc::new(UnfinishedRequests::new(runtimes, memory)),
             unsent: UnsentOfMember::new(memory),
@@ -109,7 +112,7 @@ impl MemberLimits {
             unsent_of_others: UnsentOfMember::new(memory),
             // Two connections that do not read their responses leave room for the others.
             txn_elements: Arc::new(Semaphore::new(3 * TXN_ELEMENTS_MAX as usize)),
-            listings: Arc::new(Semaphore::new(LISTINGS_MAX)),
+            listings: Arc::new(Semaphore::new(listings.clamp(2, LISTINGS_MAX) as usize)),
             inflated_bytes: Arc::new(Semaphore::new(2 * INFLATED_BYTES_MAX)),
         }
     }

@@ -18,12 +18,13 @@ use std::time::Duration;
 use ferrod_replica::ResponseMeter;
 use tokio::sync::Notify;
 
-/// Limit of an account of one connection.
+/// Limit of an account of one connection, unless the member has little memory.
 const BYTES_MAX: usize = 64 << 20;
-/// The lowest limit of an account of the member. It takes three connections to exceed it.
-const MEMBER_BYTES_MIN: usize = 2 * BYTES_MAX;
-/// Otherwise the limit is one of so many parts of the member's memory.
+/// The limit of an account of the member is one of so many parts of its memory.
 const MEMORY_PARTS: u64 = 8;
+/// That limit if the memory is not known, and the lowest one.
+const MEMBER_BYTES_DEFAULT: usize = 2 * BYTES_MAX;
+const MEMBER_BYTES_MIN: usize = 16 << 20;
 /// A connection with less is taken for one that reads what it gets.
 const IDLE_BYTES_MAX: usize = 64 << 10;
 /// Smaller responses are not counted: their calls need about as much memory in any case.
@@ -39,6 +40,8 @@ const PARTS: usize = 64;
 #[derive(Debug)]
 pub(crate) struct UnsentOfMember {
     bytes_max: isize,
+    /// The limit of one connection. It takes at least three to exceed that of the member.
+    connection_bytes_max: usize,
     /// Number of responses that wait for room.
     waiting: AtomicUsize,
     /// Two threads may change it in another order than the account of a connection, so it can be
@@ -86,9 +89,12 @@ impl Drop for WaitingResponse<'_> {
 impl UnsentOfMember {
     /// For a member that may use this much memory, if that is known.
     pub(crate) fn new(memory: Option<u64>) -> Arc<UnsentOfMember> {
-        let share = isize::try_from(memory.unwrap_or(0) / MEMORY_PARTS).unwrap_or(isize::MAX);
+        let share = |memory| usize::try_from(memory / MEMORY_PARTS).unwrap_or(usize::MAX);
+        let bytes_max = memory.map_or(MEMBER_BYTES_DEFAULT, share);
+        let bytes_max = bytes_max.clamp(MEMBER_BYTES_MIN, isize::MAX.cast_unsigned());
         Arc::new(UnsentOfMember {
-            bytes_max: share.max(MEMBER_BYTES_MIN.cast_signed()),
+            bytes_max: bytes_max.cast_signed(),
+            connection_bytes_max: BYTES_MAX.min(bytes_max / 2),
             waiting: AtomicUsize::new(0),
             bytes: AtomicIsize::new(0),
             has_room_again: Notify::new(),
@@ -110,7 +116,7 @@ impl UnsentOfMember {
 
     /// Notes that the account of a connection has changed.
     fn change(&self, before: usize, after: usize) {
-        let share = |bytes: usize| bytes.min(BYTES_MAX).cast_signed();
+        let share = |bytes: usize| bytes.min(self.connection_bytes_max).cast_signed();
         let change = share(after) - share(before);
         let total = self.bytes.fetch_add(change, Ordering::Relaxed);
         if (total + change..total).contains(&self.bytes_max) {
@@ -152,7 +158,7 @@ impl UnsentResponses {
     pub(crate) fn has_room(&self, room: Room) -> bool {
         let bytes = self.bytes();
         let is_exempt = room == Room::Little && bytes < IDLE_BYTES_MAX;
-        is_exempt || bytes < BYTES_MAX && !self.of_member.is_exceeded()
+        is_exempt || bytes < self.of_member.connection_bytes_max && !self.of_member.is_exceeded()
     }
 
     /// Waits until the connection must be closed, because the member needs the room of responses
@@ -168,7 +174,8 @@ impl UnsentResponses {
                 .sent_bytes
                 .load(Ordering::Relaxed)
                 .wrapping_sub(sent_before);
-            let waiting = self.bytes().min(before).min(BYTES_MAX);
+            let bytes_max = self.of_member.connection_bytes_max;
+            let waiting = self.bytes().min(before).min(bytes_max);
             if waiting >= IDLE_BYTES_MAX && sent < waiting / PARTS && self.of_member.needs_room() {
                 return self.bytes();
             }

@@ -135,9 +135,7 @@ impl Unread {
 /// If not.
 pub fn unread_responses(program: impl Into<Program>, kind: Unread) -> Result<()> {
     run_test(async |folder| {
-        // This gives the smallest accounts, too. The limit counts mapped memory, which is far more than
-        // the resident memory that is checked here.
-        let program = with_memory(program.into(), 2 * MEMORY_BYTES_MAX);
+        let program = with_memory(program.into(), MEMORY_BYTES_MAX);
         let member = Setup::new(program, folder)?.start()?;
         let url = member.setup().endpoint();
         let client = Client::connect(&url).await?;

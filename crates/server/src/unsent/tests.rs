@@ -57,6 +57,16 @@ async fn only_connections_that_hardly_read_make_room() {
 }
 
 #[test]
+fn the_limits_shrink_with_the_memory() {
+    let member = UnsentOfMember::new(Some(512 << 20));
+    let [reader, first, second, third] = std::array::from_fn(|_| UnsentResponses::new(&member));
+    let _unread = [first.add(32 << 20), second.add(BYTES_MAX)];
+    assert!(!first.has_room(Room::Much) && reader.has_room(Room::Much));
+    let _more = third.add(1 << 20);
+    assert!(!reader.has_room(Room::Much));
+}
+
+#[test]
 fn the_limit_grows_with_the_memory() {
     let member = UnsentOfMember::new(Some(16 << 30));
     let all: [_; 33] = std::array::from_fn(|_| UnsentResponses::new(&member));
