@@ -6,7 +6,8 @@ use std::fmt::Write as _;
 /// Writes the characters as escapes that JSON allows in strings although terminals obey them.
 /// Such characters occur only in strings, so a line of JSON keeps its meaning.
 pub(crate) fn escape_controls(line: &str) -> Cow<'_, str> {
-    if !line.contains(is_obeyed) {
+    let is_plain = line.is_ascii() && !line.contains('\u{7f}');
+    if is_plain || !line.contains(is_obeyed) {
         return Cow::Borrowed(line);
     }
     let mut escaped = String::with_capacity(line.len());

@@ -1,7 +1,8 @@
 //! Turns events of `tracing` into lines of the log.
 
-use std::fmt::{Debug, Write};
+use std::fmt::Debug;
 use std::sync::{Mutex, PoisonError};
+use std::time::UNIX_EPOCH;
 
 use jiff::Zoned;
 use tracing::field::{Field, Visit};
@@ -10,6 +11,7 @@ use tracing::{Event, Metadata, Subscriber};
 use tracing_subscriber::Layer;
 use tracing_subscriber::layer::Context;
 
+use crate::heading::Heading;
 use crate::line::{Line, short_location, short_place};
 use crate::sampler::Sampler;
 use crate::sink::{Queue, QueuedLine};
@@ -92,6 +94,19 @@ impl LogLayer {
     }
 }
 
+impl LogLayer {
+    /// Whether an event is within the limit of its message. The journal has limits of its own.
+    fn samples(&self, heading: &Heading) -> bool {
+        if self.to_journal {
+            return true;
+        }
+        let since_epoch = UNIX_EPOCH.elapsed().unwrap_or_default();
+        let second = since_epoch.as_secs().cast_signed();
+        let mut sampler = self.sampler.lock().unwrap_or_else(PoisonError::into_inner);
+        sampler.admit(second, heading.level, &heading.message)
+    }
+}
+
 impl<S: Subscriber> Layer<S> for LogLayer {
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
         if self.admits(metadata) {
@@ -107,26 +122,19 @@ impl<S: Subscriber> Layer<S> for LogLayer {
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let metadata = event.metadata();
+        // An overloaded member has many events that are not logged, so those must be cheap.
+        let heading = Heading::of(event);
+        if heading.level < self.level || !self.samples(&heading) {
+            return;
+        }
         let mut collected = Collected::at(
             metadata.file().unwrap_or("unknown"),
             metadata.line().unwrap_or(0),
         );
-        collected.level = Level::from(*metadata.level());
         event.record(&mut collected);
-        if collected.level < self.level {
-            return;
-        }
-        if collected.message.len() > FIELD_BYTES_MAX {
-            collected.message = shortened(&collected.message, FIELD_BYTES_MAX).into_owned();
-        }
+        collected.level = heading.level;
+        collected.message = shortened(&heading.message, FIELD_BYTES_MAX).into_owned();
         let now = Zoned::now();
-        if !self.to_journal {
-            let mut sampler = self.sampler.lock().unwrap_or_else(PoisonError::into_inner);
-            let second = now.timestamp().as_second();
-            if !sampler.admit(second, collected.level, &collected.message) {
-                return;
-            }
-        }
         self.write(&collected, metadata.target(), &now);
         self.report_dropped(&now);
     }
@@ -185,22 +193,18 @@ impl Collected {
     }
 }
 
+/// Collects all but the [`Heading`].
 impl Visit for Collected {
     fn record_str(&mut self, field: &Field, value: &str) {
         match field.name() {
-            "message" => value.clone_into(&mut self.message),
-            "level" => match Level::parse(value) {
-                Some(level) => self.level = level,
-                None => self.put("level", quoted(value)),
-            },
+            "message" => {}
+            "level" if Level::parse(value).is_some() => {}
             name => self.put(name, quoted(value)),
         }
     }
 
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
-        if field.name() == "message" {
-            write!(self.message, "{value:?}").expect("a String takes any text");
-        } else {
+        if field.name() != "message" {
             self.put(field.name(), quoted(&format!("{value:?}")));
         }
     }
@@ -209,7 +213,6 @@ impl Visit for Collected {
         if let Some(Json(text)) = value.downcast_ref::<Json>() {
             self.put(field.name(), text.clone());
         } else if let Some(all) = value.downcast_ref::<EventFields>() {
-            self.level = all.level;
             self.caller = short_location(all.caller);
             self.place = format!("{}:{}", all.caller.file(), all.caller.line());
             self.fields.extend(all.fields.iter().cloned());

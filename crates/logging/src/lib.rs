@@ -30,6 +30,7 @@
 //!   `ferrod-gotext`.
 //! - An event with a `target` of one word has this word as its `logger`:
 //!   `info!(target: "raft", ..)`.
+//! - A text that takes time to make goes through [`lazy`], if the event can be frequent.
 //! - Input from outside goes through [`excerpt`]. Any field is cut off after 16 KiB.
 //! - [`fatal!`] logs at level `fatal`; the caller then ends the process.
 //! - A [`DeferredEvent`] stores an event until the log has started.
@@ -37,6 +38,7 @@
 mod deferred_event;
 mod escape;
 mod excerpt;
+mod heading;
 mod journal;
 mod layer;
 mod level;
@@ -57,7 +59,7 @@ pub use output::{LineWriter, time_text};
 pub use rotation::Rotation;
 pub use settings::{LogFormat, LogSettings, Output};
 pub use sink::{Error, Log, start};
-pub use value::{Json, error_chain, json};
+pub use value::{Json, error_chain, json, lazy};
 
 /// Logs at level `fatal`, with the syntax of `tracing::error!`. The caller ends the process.
 #[macro_export]

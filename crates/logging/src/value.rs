@@ -57,6 +57,19 @@ impl fmt::Display for EventFields {
 
 impl Error for EventFields {}
 
+/// A value of a field that is computed only if its event is logged: `%lazy(|| describe(request))`.
+pub fn lazy<T: fmt::Display>(make: impl Fn() -> T) -> impl fmt::Display {
+    struct OnDemand<F>(F);
+
+    impl<T: fmt::Display, F: Fn() -> T> fmt::Display for OnDemand<F> {
+        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            self.0().fmt(f)
+        }
+    }
+
+    OnDemand(make)
+}
+
 /// A string in JSON.
 pub(crate) fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string()

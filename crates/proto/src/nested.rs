@@ -83,6 +83,9 @@ pub fn decode_entry(bytes: Bytes) -> Result<InternalRaftRequest, DecodeError> {
 pub fn has_unknown_request(mut bytes: &[u8]) -> bool {
     const ID: u32 = 1;
     const HEADER: u32 = 100;
+    // Most entries have one of these.
+    const PUT: u32 = 4;
+    const TXN: u32 = 6;
     let context = DecodeContext::default;
     let is_request = |tag| {
         let (mut entry, mut empty) = (InternalRaftRequest::default(), &[0_u8][..]);
@@ -93,7 +96,7 @@ pub fn has_unknown_request(mut bytes: &[u8]) -> bool {
         if skip_field(wire_type, tag, &mut bytes, context()).is_err() {
             return false;
         }
-        if ![ID, HEADER].contains(&tag) && !is_request(tag) {
+        if ![ID, HEADER, PUT, TXN].contains(&tag) && !is_request(tag) {
             return true;
         }
     }

@@ -66,6 +66,19 @@ fn long_fields_are_cut_off_and_stay_json() {
 }
 
 #[test]
+fn an_event_that_is_not_logged_is_not_formatted() {
+    let formatted = std::cell::Cell::new(0);
+    let lines = lines_of(&LogSettings::default(), || {
+        for _ in 0..2000 {
+            let text = crate::lazy(|| formatted.replace(formatted.get() + 1));
+            tracing::warn!(%text, "frequent");
+        }
+    });
+    assert!(lines.len() < 1000);
+    assert_eq!(formatted.get(), lines.len());
+}
+
+#[test]
 fn errors_show_their_causes() {
     #[derive(Debug, thiserror::Error)]
     #[error("opening the log")]

@@ -23,7 +23,7 @@ pub(super) fn warn(
         took = %GoDuration::from(took),
         "expected-duration" = %GoDuration::from(expected),
         prefix = "",
-        request = summary::of_entry(payload),
+        request = %ferrod_logging::lazy(|| summary::of_entry(payload)),
         response = response.as_deref().unwrap_or_default(),
         error = answer.as_ref().err().map(|error| error.text()),
         ?operation,

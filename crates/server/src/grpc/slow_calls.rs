@@ -1,10 +1,10 @@
 //! Warnings about slow calls, with the messages and the fields of etcd. They name the client and the
 //! keys, but never a value.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use ferrod_gotext::GoDuration;
-use ferrod_logging::{excerpt, time_text};
+use ferrod_logging::{excerpt, lazy, time_text};
 use ferrod_metrics::Rpc;
 use ferrod_proto::summary;
 
@@ -25,19 +25,20 @@ impl Call {
         if took < engine.slow_call || matches!(self.rpc, Rpc::Lock | Rpc::ElectionCampaign) {
             return;
         }
-        let (spent, method) = (GoDuration::from(took), self.path());
+        let (spent, method) = (GoDuration::from(took), lazy(|| self.path()));
+        let began = engine.clock.wall().checked_sub(took).unwrap_or(UNIX_EPOCH);
         tracing::warn!(
-            "start time" = engine.clock.wall().checked_sub(took).map(time_text),
+            "start time" = %lazy(|| time_text(began)),
             "time spent" = %spent,
-            remote = self.remote(),
-            "response type" = method,
+            remote = %lazy(|| self.remote()),
+            "response type" = %method,
             "request size" = self.request().len(),
             "response size" = response_bytes,
-            "request content" = summary::of_request(&method, self.request()),
+            "request content" = %lazy(|| self.summary()),
             user = self.user_name(),
             // Two of them again, as earlier versions of ferrod call them.
             "time-spent" = %spent,
-            "response-type" = method,
+            "response-type" = %method,
             "expected-duration" = %GoDuration::from(engine.slow_call),
             "request stats"
         );
@@ -61,12 +62,16 @@ impl Call {
             took = %GoDuration::from(took),
             "expected-duration" = %GoDuration::from(engine.slow_read),
             prefix,
-            request = summary::of_request(&self.path(), self.request()),
+            request = %lazy(|| self.summary()),
             response,
-            remote = self.remote(),
+            remote = %lazy(|| self.remote()),
             user = self.user_name(),
             "apply request took too long"
         );
+    }
+
+    fn summary(&self) -> String {
+        summary::of_request(&self.path(), self.request())
     }
 
     fn path(&self) -> String {
