@@ -1,5 +1,6 @@
 //! Opens the database in a data directory, and completes an interrupted installation of a snapshot.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -43,7 +44,6 @@ pub(in super::super) fn backend_options(config: &Config) -> LmdbOptions {
     }
 }
 
-/// Refuses a network file system, unless the operator has allowed it.
 fn check_file_system(config: &Config, dir: &DataDir) -> Result<(), Error> {
     let member_dir = config.member_dir();
     let place = if dir.backend.exists() {
@@ -52,7 +52,13 @@ fn check_file_system(config: &Config, dir: &DataDir) -> Result<(), Error> {
         &member_dir
     };
     let remote = Lmdb::remote_file_system(place);
-    match remote.map_err(|source| Error::system("examine the data directory", source))? {
+    let remote = remote.map_err(|source| Error::system("examine the data directory", source))?;
+    admit_file_system(config, place, remote)
+}
+
+/// Refuses a network file system, whose name is `remote`, unless the operator has allowed it.
+fn admit_file_system(config: &Config, place: &Path, remote: Option<&str>) -> Result<(), Error> {
+    match remote {
         Some(name) if !config.allows_network_file_system => Err(Error::Start(format!(
             "{} is on {name}, a network file system, where the database may crash or be damaged: choose a local disk or \
              a block device, or accept the risk with --unsafe-network-file-system",
@@ -131,5 +137,26 @@ fn defragment_if_worth_it(lmdb: &Lmdb, threshold: u64) -> Result<(), ferrod_mvcc
             Ok(())
         }
         done => done,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ferrod_config::{ProcessInput, Startup};
+
+    use super::*;
+
+    #[test]
+    fn the_refusal_of_a_network_file_system_names_the_flag_that_allows_it() {
+        let config = |flags| Startup::read(&ProcessInput::from_flags(flags)).config();
+        let (default, place) = (config(&[]).unwrap(), Path::new("data"));
+        admit_file_system(&default, place, None).unwrap();
+        let refusal = admit_file_system(&default, place, Some("NFS")).unwrap_err();
+        let refusal = refusal.to_string();
+        let named = [refusal.rsplit(' ').next().unwrap()];
+        let allowing = config(&named).unwrap();
+        admit_file_system(&allowing, place, Some("NFS")).unwrap();
+        assert!(backend_options(&allowing).remote_allowed);
+        assert!(!backend_options(&default).remote_allowed);
     }
 }
