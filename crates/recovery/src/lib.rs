@@ -30,6 +30,7 @@ mod marker;
 mod recovery;
 mod replacement;
 mod state_file;
+pub mod unconfirmed;
 
 pub use marker::{RecoveryMarker, ReplacementPlan};
 pub use recovery::RecoveryState;

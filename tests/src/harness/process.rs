@@ -44,6 +44,11 @@ pub struct Program {
 }
 
 impl Program {
+    /// The file that is executed.
+    pub(crate) fn path(&self) -> &Path {
+        &self.binary
+    }
+
     /// Any program that takes etcd's flags.
     pub fn new(binary: impl Into<PathBuf>) -> Self {
         Self {

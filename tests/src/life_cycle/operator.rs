@@ -21,7 +21,7 @@ use crate::harness::{Cluster, PATIENCE, Program, Setup};
 
 /// A cluster, what it must contain, and its latest backup.
 pub(super) struct Operator {
-    program: Program,
+    pub(super) program: Program,
     folder: PathBuf,
     certificates: PeerCertificates,
     pub(super) cluster: Cluster,

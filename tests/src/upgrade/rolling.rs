@@ -29,6 +29,7 @@ pub struct Options {
 pub fn run(options: &Options) -> Result<()> {
     let old = Program::new(binaries::released("ferrod")?);
     let new = Program::under_test(options.subject.as_deref())?;
+    crate::life_cycle::behind_an_older_member(&old, new.path())?;
     run_test(async |folder| {
         let mut cluster = Cluster::start(old.clone(), folder, 3).await?;
         let load = Load::start(cluster.endpoints(), 4);

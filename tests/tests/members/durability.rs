@@ -158,3 +158,9 @@ fn a_restored_database_in_a_healthy_cluster_is_put_aside() {
 fn members_compare_their_roles_when_one_starts() {
     life_cycle::differing_roles_are_found(FERROD.as_ref()).unwrap();
 }
+
+/// covers: D-26
+#[test]
+fn a_member_that_may_lack_data_sends_no_backup() {
+    life_cycle::an_unconfirmed_member_sends_no_backup(FERROD.as_ref()).unwrap();
+}

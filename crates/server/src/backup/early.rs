@@ -24,6 +24,8 @@ const ELECTIONS_MAX: u32 = 2;
 pub(crate) struct HeldCalls {
     is_held: AtomicBool,
     released: Notify,
+    /// See [`ferrod_recovery::unconfirmed`].
+    is_unconfirmed: AtomicBool,
     /// The last entry that takes rights away and was not known as committed at the start.
     last_restriction: LogIndex,
 }
@@ -36,6 +38,11 @@ impl HeldCalls {
     pub(crate) fn release(&self) {
         self.is_held.store(false, Ordering::Release);
         self.released.notify_waiters();
+    }
+
+    /// Refuses backups until the member is ready.
+    pub(crate) fn note_unconfirmed(&self) {
+        self.is_unconfirmed.store(true, Ordering::Release);
     }
 
     pub(crate) fn holds(&self, rpc: Rpc) -> bool {
@@ -62,11 +69,19 @@ impl HeldCalls {
     /// entries that it has not applied may have been acknowledged.
     ///
     /// # Errors
-    /// If one of them may forbid the caller a backup.
+    /// If one of them may forbid the caller a backup, or the member may lack data.
     pub(crate) fn check_backup(&self, log: &ferrod_node::Status) -> Result<(), Status> {
         const ADVICE: &str =
             "stop the member, and run `ferroctl snapshot save FILE --data-dir DIR`";
-        if !self.is_held.load(Ordering::Acquire) || log.last <= log.applied {
+        if !self.is_held.load(Ordering::Acquire) {
+            return Ok(());
+        }
+        if self.is_unconfirmed.load(Ordering::Acquire) {
+            return Err(Status::failed_precondition(
+                "this member has no majority, and may lack data that another one has: ask that one for a backup",
+            ));
+        }
+        if log.last <= log.applied {
             return Ok(());
         }
         if log.applied < self.last_restriction {

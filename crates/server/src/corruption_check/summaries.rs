@@ -104,8 +104,9 @@ impl SummaryComparison {
     /// wrong, it is stopped instead.
     ///
     /// A member that `is_new` to the data needs an answer of another one. Any other member serves if
-    /// it reaches none, and is compared as soon as it does.
-    pub(crate) async fn pass(&mut self, is_new: bool) {
+    /// it reaches none, and is compared as soon as it does. `on_behind` is called while another
+    /// member may have data that this one lacks.
+    pub(crate) async fn pass(&mut self, is_new: bool, on_behind: impl Fn()) {
         // The members that may have data which this one lacks, even if they do not answer any more.
         let mut ahead = BTreeSet::new();
         loop {
@@ -125,7 +126,9 @@ impl SummaryComparison {
                     }
                 }
                 let leads = engine.node.status().soft.role == Role::Leader;
-                if ahead.is_empty() && (!is_new || leads || round.answers_count > 0) {
+                if !ahead.is_empty() {
+                    on_behind();
+                } else if !is_new || leads || round.answers_count > 0 {
                     return;
                 }
             }

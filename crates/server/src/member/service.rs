@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ferrod_config::{Config, Gate};
 use ferrod_peer::PeerThread;
-use ferrod_recovery::level_file;
+use ferrod_recovery::{level_file, unconfirmed};
 use ferrod_replica::{CompletionQueue, WatchStreams};
 use futures_util::FutureExt as _;
 use tokio::sync::watch;
@@ -190,13 +190,26 @@ async fn come_up(
     let engine = &opened.engine;
     let recovers = engine.recovery.is_recovering();
     let joins = !had_data && !opened.newcomer().is_newcomer();
+    let member_dir = config.member_dir();
+    let mark_unconfirmed = || {
+        engine.held_calls.note_unconfirmed();
+        // A member must be able to start on a full disk.
+        if let Err(error) = unconfirmed::mark(&member_dir) {
+            tracing::warn!(%error, "failed to note that this member may lack data");
+        }
+    };
+    if joins || unconfirmed::is_marked(&member_dir) {
+        mark_unconfirmed();
+    }
     if recovers {
         recovery::wait_until_caught_up(engine, config).await?;
     }
-    first_start::wait_until_accepted(opened, &config.member_dir()).await?;
+    first_start::wait_until_accepted(opened, &member_dir).await?;
     announce::publish(engine, config).await;
     let mut summaries = SummaryComparison::new(checker.clone());
-    summaries.pass(recovers || !had_data).await;
+    summaries
+        .pass(recovers || !had_data, mark_unconfirmed)
+        .await;
     if joins {
         checker.check_against_leader().await;
     }
@@ -207,6 +220,8 @@ async fn come_up(
     if recovers {
         recovery::finish(engine);
     }
+    unconfirmed::clear(&member_dir)
+        .map_err(|source| Error::system("note that this member is complete", source))?;
     Ok(summaries)
 }
 

@@ -60,6 +60,11 @@ impl CopiedMember {
         let member_dir = dir.join("member");
         level_file::refuse_newer(&member_dir).map_err(failed)?;
         refuse_marked(&member_dir)?;
+        if ferrod_recovery::unconfirmed::is_marked(&member_dir) {
+            terminal.complain(
+                "Warning: this member has not been found equal to the others, and may lack data: prefer another member\n",
+            )?;
+        }
         let (identity, log) = read_log(wal_dir.unwrap_or(&member_dir.join("wal")))?;
         let folder = TempDir::with_prefix_in(".ferroctl-", scratch);
         let folder = folder.map_err(|error| files::system("mkdir in", scratch, &error))?;
