@@ -35,7 +35,7 @@ pub use tokens::{signed, simple};
 pub use without_leader::without_leader;
 
 /// The headers of a form from the user `ann`, who sends her password with it, as `curl -u` does.
-const FORM_OF_ANN: &str = "authorization: Basic YW5uOmNhbmFyeS1hbm4=\r\n\
+pub(crate) const FORM_OF_ANN: &str = "authorization: Basic YW5uOmNhbmFyeS1hbm4=\r\n\
     content-type: application/x-www-form-urlencoded\r\n";
 
 /// An administrator with one connection, who can do everything that these tests need.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::time::SystemTime;
 
+use bytes::Bytes;
 use ferrod_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
     MemberAddRequest, MemberAddResponse, MemberListResponse, MemberRemoveRequest,
@@ -50,6 +51,11 @@ pub trait V3Calls: Clone + Send + Sync + 'static {
         &self,
         request: LeaseGrantRequest,
     ) -> impl Future<Output = Result<LeaseGrantResponse, CallError>> + Send;
+
+    /// Is called before a lease is granted for this key, which is written next.
+    fn prepare_grant(&self, _key: Bytes) -> impl Future<Output = ()> + Send {
+        std::future::ready(())
+    }
 
     /// Renews a lease once. Returns its TTL, or 0 if it does not exist.
     fn renew(&self, lease: i64) -> impl Future<Output = Result<i64, CallError>> + Send;

@@ -78,18 +78,16 @@ impl WrittenKeys {
     }
 }
 
-/// A transaction that changes nothing and needs no space, but the right to write the first key of
-/// this one.
-pub(crate) fn probe_of_rights(txn: &TxnRequest) -> TxnRequest {
-    let keys = WrittenKeys::of(txn).into_iter();
-    let delete = |(WrittenKeys::One(key) | WrittenKeys::Prefix(key))| RequestOp {
-        request: Some(Request::RequestDeleteRange(DeleteRangeRequest {
-            key,
-            ..DeleteRangeRequest::default()
-        })),
+/// A transaction that changes nothing and needs no space, but the right to write this key.
+pub(crate) fn probe_of_right(key: Bytes) -> TxnRequest {
+    let delete = DeleteRangeRequest {
+        key,
+        ..DeleteRangeRequest::default()
     };
     TxnRequest {
-        failure: keys.take(1).map(delete).collect(),
+        failure: vec![RequestOp {
+            request: Some(Request::RequestDeleteRange(delete)),
+        }],
         ..TxnRequest::default()
     }
 }

@@ -3,13 +3,14 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use ferrod_proto::authpb::permission::Type;
 use ferrod_proto::etcdserverpb::alarm_request::AlarmAction;
 use ferrod_proto::etcdserverpb::{
     AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, RangeRequest,
 };
 
 use super::requests::{node, send};
-use crate::authorization::Admin;
+use crate::authorization::{Admin, FORM_OF_ANN};
 use crate::harness::{Client, Cluster, Program, Setup, run_test};
 use crate::pages;
 
@@ -20,6 +21,16 @@ const WRITES: usize = QUOTA_BYTES / VALUE_BYTES;
 
 fn program(ferrod: &Path) -> Program {
     Program::new(ferrod).flag(format!("--quota-backend-bytes={QUOTA_BYTES}"))
+}
+
+async fn raise_no_space(client: &Client) -> Result<()> {
+    let alarm = AlarmRequest {
+        action: AlarmAction::Activate as i32,
+        member_id: 1,
+        alarm: AlarmType::Nospace as i32,
+    };
+    client.maintenance().alarm(alarm).await?;
+    Ok(())
 }
 
 /// Clients of different members write three times the quota.
@@ -100,13 +111,7 @@ pub fn an_old_alarm_is_cleared(ferrod: &Path) -> Result<()> {
         let (member, url) = (setup.start()?, setup.endpoint());
         node(&url, "PUT /a value=1").await?;
         node(&url, "PUT /a value=2").await?;
-        let alarm = AlarmRequest {
-            action: AlarmAction::Activate as i32,
-            member_id: 1,
-            alarm: AlarmType::Nospace as i32,
-        };
-        let client = Client::connect(&url).await?;
-        client.maintenance().alarm(alarm).await?;
+        raise_no_space(&Client::connect(&url).await?).await?;
         member.kill()?;
         let _member = setup.start()?;
         node(&url, "PUT /a value=3").await.map(drop)
@@ -130,9 +135,15 @@ pub fn a_stranger_compacts_nothing(ferrod: &Path) -> Result<()> {
             .maintenance()
             .defragment(DefragmentRequest {})
             .await?;
+        raise_no_space(&client).await?;
         let admin = Admin::enable(client.clone()).await?;
         let put = pages::ask(&url, "PUT", "/kv/b", &vec![b'x'; QUOTA_BYTES / 3]).await?;
         ensure!(put.status == 401, "{}", put.text());
+        // A lease needs no right, but making room for it does.
+        admin.add_user_with("ann", Type::Read, "/a", "").await?;
+        let path = "/v2/keys/a?value=1&ttl=50";
+        let put = pages::ask_with(&url, "PUT", path, FORM_OF_ANN, b"").await?;
+        ensure!(put.status >= 400, "{}", put.text());
         admin.disable().await?;
         let first = RangeRequest {
             key: "a".into(),

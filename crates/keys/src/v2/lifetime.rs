@@ -43,6 +43,7 @@ impl Lifetime {
                 });
             }
         }
+        calls.prepare_grant(path.key()).await;
         let grant = || {
             let id = calls.new_lease_id(ttl, is_refresh);
             calls.grant(LeaseGrantRequest { ttl, id })

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use ferrod_http::DrainedBody;
 use ferrod_keys::{CallError, HttpBody, MemberState, V3Calls, WatchResponseStream};
 use ferrod_lease::{LeaseId, dated};
@@ -27,7 +28,7 @@ use tonic::Status;
 use super::{basic_auth, body, member_routes};
 use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
-use crate::http_history::{Fill, HttpHistory, WrittenKeys, probe_of_rights};
+use crate::http_history::{Fill, HttpHistory, WrittenKeys, probe_of_right};
 
 /// Answers a request to etcd's v2 API.
 pub(super) async fn v2(
@@ -102,10 +103,10 @@ impl KeyCalls {
         headers.map_err(|refused| call_error(refused.clone()))
     }
 
-    /// Refuses a caller who may not write, before anything is compacted for it.
-    async fn check_rights(&self, txn: &TxnRequest) -> Result<(), CallError> {
+    /// Refuses a caller who may not write this key, before anything is compacted for it.
+    async fn check_right(&self, key: Bytes) -> Result<(), CallError> {
         if self.is_auth_enabled() {
-            let _: TxnResponse = self.call(Rpc::Txn, &probe_of_rights(txn)).await?;
+            let _: TxnResponse = self.call(Rpc::Txn, &probe_of_right(key)).await?;
         }
         Ok(())
     }
@@ -147,8 +148,10 @@ impl V3Calls for KeyCalls {
         let engine = self.client.engine();
         let (history, written) = (&engine.http_history, WrittenKeys::of(&request));
         let fill = HttpHistory::fill(engine, txn_cost(&request));
-        if fill > Fill::Low {
-            self.check_rights(&request).await?;
+        if fill > Fill::Low
+            && let Some(WrittenKeys::One(key) | WrittenKeys::Prefix(key)) = written.first()
+        {
+            self.check_right(key.clone()).await?;
             // After an upgrade the store may be full before any write has succeeded. Where users have
             // rights, only one who has written a key may give up its history.
             if fill == Fill::Urgent && !self.is_auth_enabled() {
@@ -183,15 +186,18 @@ impl V3Calls for KeyCalls {
         Ok(Box::pin(responses))
     }
 
-    async fn grant(&self, request: LeaseGrantRequest) -> Result<LeaseGrantResponse, CallError> {
+    async fn prepare_grant(&self, key: Bytes) {
         let engine = self.client.engine();
-        if HttpHistory::fill(engine, LEASE_COST_BYTES) > Fill::Low {
-            self.check_rights(&TxnRequest::default()).await?;
-            engine
-                .http_history
-                .make_room(engine, LEASE_COST_BYTES)
-                .await;
+        // Without the right, the write is refused later.
+        if HttpHistory::fill(engine, LEASE_COST_BYTES) > Fill::Low
+            && self.tentative().check_right(key).await.is_ok()
+        {
+            let history = &engine.http_history;
+            history.make_room(engine, LEASE_COST_BYTES).await;
         }
+    }
+
+    async fn grant(&self, request: LeaseGrantRequest) -> Result<LeaseGrantResponse, CallError> {
         self.call(Rpc::LeaseGrant, &request).await
     }
 
