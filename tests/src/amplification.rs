@@ -19,7 +19,9 @@ use prost::Message;
 use crate::authorization::{Admin, log_in};
 use crate::harness::{Client, Program, Setup, run_test};
 use cost::Meter;
-pub use unread::{Unread, compressed_requests, unfinished_requests, unread_responses};
+pub use unread::{
+    Unread, compressed_requests, unfinished_requests, unread_lists, unread_responses,
+};
 
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]

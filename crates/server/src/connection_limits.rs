@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::long_reads::ReadPermits;
 use crate::unfinished::{UnfinishedOfConnection, UnfinishedRequests};
-use crate::unsent::{UnsentOfMember, UnsentResponses};
+use crate::unsent::{UnsentOfMember, UnsentResponses, wait_for_permit};
 
 /// Limit of the comparisons and operations in the long transactions of one connection. Each needs
 /// some hundred bytes when it is decoded, and may have had two in the request.
@@ -26,9 +26,8 @@ const INFLATED_BYTES_MAX: usize = 64 << 20;
 /// The limits that all connections share.
 pub(crate) struct MemberLimits {
     unfinished: Arc<UnfinishedRequests>,
-    unsent: Arc<UnsentOfMember>,
-    unsent_of_writes: Arc<UnsentOfMember>,
-    unsent_of_others: Arc<UnsentOfMember>,
+    /// The accounts of reads, of writes, and of all other responses.
+    unsent: [Arc<UnsentOfMember>; 3],
     txn_elements: Arc<Semaphore>,
     listings: Arc<Semaphore>,
     inflated_bytes: Arc<Semaphore>,
@@ -60,30 +59,28 @@ pub(crate) struct ConnectionLimits {
 }
 
 /// Permits of the member, of which one connection gets only a part.
-pub(crate) struct SharedPermits([Arc<Semaphore>; 2]);
+pub(crate) struct SharedPermits {
+    of_connection: Arc<Semaphore>,
+    of_member: Arc<Semaphore>,
+    unsent: [Arc<UnsentOfMember>; 3],
+}
 
 /// Permits that are in use until this is dropped.
 pub(crate) type HeldPermits = [OwnedSemaphorePermit; 2];
 
 impl SharedPermits {
-    fn new(of_connection: usize, of_member: &Arc<Semaphore>) -> SharedPermits {
-        SharedPermits([Arc::new(Semaphore::new(of_connection)), of_member.clone()])
-    }
-
     /// Waits for so many permits, which must be no more than a connection has.
     pub(crate) async fn acquire(&self, count: u32) -> HeldPermits {
-        let [of_connection, of_member] = self.0.clone();
-        let own = of_connection.acquire_many_owned(count).await;
-        let shared = of_member.acquire_many_owned(count).await;
+        let own = self.of_connection.clone().acquire_many_owned(count).await;
+        let shared = self.of_member.clone().acquire_many_owned(count);
+        let shared = wait_for_permit(&self.unsent, shared).await;
         [own, shared].map(|permits| permits.expect("the semaphores are never closed"))
     }
 
     /// Takes so many permits, if they are free.
     fn try_acquire(&self, count: u32) -> Option<HeldPermits> {
-        let [own, shared] = self
-            .0
-            .clone()
-            .map(|semaphore| semaphore.try_acquire_many_owned(count).ok());
+        let [own, shared] = [&self.of_connection, &self.of_member]
+            .map(|semaphore| semaphore.clone().try_acquire_many_owned(count).ok());
         Some([own?, shared?])
     }
 }
@@ -107,9 +104,7 @@ impl MemberLimits {
         let listings = memory.map_or(LISTINGS_MAX, |bytes| bytes / MEMORY_PER_LISTING);
         MemberLimits {
             unfinished: Arc::new(UnfinishedRequests::new(runtimes, memory)),
-            unsent: UnsentOfMember::new(memory),
-            unsent_of_writes: UnsentOfMember::new(memory),
-            unsent_of_others: UnsentOfMember::new(memory),
+            unsent: std::array::from_fn(|_| UnsentOfMember::new(memory)),
             // Two connections that do not read their responses leave room for the others.
             txn_elements: Arc::new(Semaphore::new(3 * TXN_ELEMENTS_MAX as usize)),
             listings: Arc::new(Semaphore::new(listings.clamp(2, LISTINGS_MAX) as usize)),
@@ -124,17 +119,24 @@ impl ConnectionLimits {
         long_reads_max: usize,
         member: &MemberLimits,
     ) -> ConnectionLimits {
+        let [unsent, unsent_of_writes, unsent_of_others] =
+            member.unsent.each_ref().map(UnsentResponses::new);
+        let permits = |of_connection, of_member: &Arc<Semaphore>| SharedPermits {
+            of_connection: Arc::new(Semaphore::new(of_connection)),
+            of_member: of_member.clone(),
+            unsent: member.unsent.clone(),
+        };
         ConnectionLimits {
             remote,
             long_reads: ReadPermits::new(long_reads_max),
             passwords: Arc::new(Semaphore::new(1)),
             unfinished: Arc::new(UnfinishedOfConnection::new(member.unfinished.clone())),
-            unsent: UnsentResponses::new(&member.unsent),
-            unsent_of_writes: UnsentResponses::new(&member.unsent_of_writes),
-            unsent_of_others: UnsentResponses::new(&member.unsent_of_others),
-            txn_elements: SharedPermits::new(TXN_ELEMENTS_MAX as usize, &member.txn_elements),
-            listings: SharedPermits::new(1, &member.listings),
-            inflated_bytes: SharedPermits::new(INFLATED_BYTES_MAX, &member.inflated_bytes),
+            unsent,
+            unsent_of_writes,
+            unsent_of_others,
+            txn_elements: permits(TXN_ELEMENTS_MAX as usize, &member.txn_elements),
+            listings: permits(1, &member.listings),
+            inflated_bytes: permits(INFLATED_BYTES_MAX, &member.inflated_bytes),
             sends_backup: Arc::default(),
         }
     }

@@ -11,6 +11,7 @@
 //! its events and the responses to its writes. The rows that writes return are read when the entry is
 //! applied, which cannot wait, so a write loses its response if there is no room then.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicIsize, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -44,6 +45,8 @@ pub(crate) struct UnsentOfMember {
     connection_bytes_max: usize,
     /// Number of responses that wait for room.
     waiting: AtomicUsize,
+    /// Number of requests that have long waited for a permit, which a response that waits may hold.
+    starved: AtomicUsize,
     /// Two threads may change it in another order than the account of a connection, so it can be
     /// negative for a moment.
     bytes: AtomicIsize,
@@ -77,13 +80,35 @@ pub(crate) enum Room {
     Little,
 }
 
-/// Counts a response that waits for room, until this is dropped.
-struct WaitingResponse<'m>(&'m UnsentOfMember);
+/// Counts something that waits, until this is dropped.
+struct CountedWait<'m>(&'m AtomicUsize);
 
-impl Drop for WaitingResponse<'_> {
-    fn drop(&mut self) {
-        self.0.waiting.fetch_sub(1, Ordering::Relaxed);
+impl CountedWait<'_> {
+    fn begin(counter: &AtomicUsize) -> CountedWait<'_> {
+        counter.fetch_add(1, Ordering::Relaxed);
+        CountedWait(counter)
     }
+}
+
+impl Drop for CountedWait<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// Waits for a permit of the member. Its holder may itself wait for a client to read, so if that
+/// takes long, connections that hardly read are closed.
+pub(crate) async fn wait_for_permit<P>(
+    accounts: &[Arc<UnsentOfMember>; 3],
+    permit: impl Future<Output = P>,
+) -> P {
+    let mut permit = pin!(permit);
+    if let Ok(permit) = tokio::time::timeout(PATIENCE, &mut permit).await {
+        return permit;
+    }
+    let accounts = accounts.each_ref();
+    let _starved = accounts.map(|account| CountedWait::begin(&account.starved));
+    permit.await
 }
 
 impl UnsentOfMember {
@@ -96,18 +121,15 @@ impl UnsentOfMember {
             bytes_max: bytes_max.cast_signed(),
             connection_bytes_max: BYTES_MAX.min(bytes_max / 2),
             waiting: AtomicUsize::new(0),
+            starved: AtomicUsize::new(0),
             bytes: AtomicIsize::new(0),
             has_room_again: Notify::new(),
         })
     }
 
-    fn count_waiting(&self) -> WaitingResponse<'_> {
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-        WaitingResponse(self)
-    }
-
     fn needs_room(&self) -> bool {
-        self.is_exceeded() && self.waiting.load(Ordering::Relaxed) > 0
+        let is_counted = |counter: &AtomicUsize| counter.load(Ordering::Relaxed) > 0;
+        self.is_exceeded() && is_counted(&self.waiting) || is_counted(&self.starved)
     }
 
     fn is_exceeded(&self) -> bool {
@@ -146,7 +168,7 @@ impl UnsentResponses {
             if self.has_room(room) {
                 return;
             }
-            let _waiting = self.of_member.count_waiting();
+            let _waiting = CountedWait::begin(&self.of_member.waiting);
             tokio::select! {
                 () = here => {}
                 () = elsewhere => {}

@@ -183,6 +183,40 @@ pub fn unread_responses(program: impl Into<Program>, kind: Unread) -> Result<()>
     .with_context(|| format!("unread {kind:?}"))
 }
 
+/// Two connections stall in the middle of their lists, and hold all turns of a small member. It
+/// closes them for a third client.
+///
+/// # Errors
+/// If that client gets no list.
+pub fn unread_lists(program: impl Into<Program>) -> Result<()> {
+    run_test(async |folder| {
+        let member = Setup::new(with_memory(program.into(), MEMORY_BYTES_MAX), folder)?.start()?;
+        let url = member.setup().endpoint();
+        let client = Client::connect(&url).await?;
+        for number in 0..100 {
+            let value = vec![b'v'; 40_000];
+            client.put(format!("/d/{number}"), value).await?;
+        }
+        client.put("/small/a", "v").await?;
+        let mut unread = Vec::new();
+        for _ in 0..2 {
+            let connection = Connection::open(&url).await?;
+            for _ in 0..14 {
+                let response = connection.send("GET", "/v2/keys/d", &[], Vec::new());
+                unread.push(response.await?);
+            }
+        }
+        // The lists of this client alternate with theirs, until those stall.
+        for _ in 0..14 {
+            let page = timeout(PATIENCE, pages::get(&url, "/v2/keys/small")).await;
+            let page = page.context("another client gets no list")??;
+            ensure!(page.status == 200, "{}", page.text());
+            tokio::time::sleep(LATE_PAUSE).await;
+        }
+        Ok(())
+    })
+}
+
 /// Clients send all but the last byte of requests of a MiB, to a member whose limit says that it is
 /// small. It ends the oldest ones, and stays small.
 ///

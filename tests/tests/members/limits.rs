@@ -68,6 +68,12 @@ fn large_requests_cost_little_more_than_their_size() {
 
 /// covers: U-14
 #[test]
+fn unread_lists_hold_up_no_other_client() {
+    ferrod_tests::amplification::unread_lists(FERROD).unwrap();
+}
+
+/// covers: U-14
+#[test]
 fn unread_responses_of_many_connections_are_bounded() {
     use ferrod_tests::amplification::{Unread, unread_responses};
     unread_responses(FERROD, Unread::TxnThatReads).unwrap();
