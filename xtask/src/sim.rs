@@ -12,9 +12,8 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
     let mut build = shell::cargo(root);
     build.args(["build", "--profile=sim", "--quiet"]);
     build.args(["--package=ferrod-tests", "--bin=sim"]);
-    if args.iter().any(|arg| arg.starts_with("--mutants")) {
-        build.arg("--features=mutants");
-    }
+    // Mutants are off unless they are asked for, so one build serves all runs.
+    build.arg("--features=mutants");
     shell::run(&mut build)?;
     let sim = shell::target(root).join("sim/sim");
     shell::run(Command::new(sim).args(args))
