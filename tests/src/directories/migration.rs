@@ -7,10 +7,11 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use fastrand::Rng;
 use serde_json::Value;
+use tokio::time::timeout;
 
 use super::requests::{node, send};
 use super::steps::{Step, paths};
-use crate::harness::{Client, Cluster, Program, Setup, run_test};
+use crate::harness::{Client, Cluster, PATIENCE, Program, Setup, run_test};
 use crate::pages;
 
 pub(super) struct Programs {
@@ -37,7 +38,7 @@ pub(super) fn run(programs: &Programs, seed: u64) -> Result<usize> {
         let url = cluster.setup(writer).endpoint();
         for number in 0..300 {
             match number {
-                100 => change_members(&cluster, writer).await?,
+                100 => timeout(PATIENCE, change_members(&cluster, writer)).await??,
                 200 if !seed.is_multiple_of(3) => drop(cluster.put(writer, "/v3", "1").await?),
                 // This member lacks the last writes, and must not become the leader.
                 250 if count > 1 => cluster.kill(cluster.other_than(writer))?,
@@ -82,14 +83,21 @@ async fn change_members(cluster: &Cluster, through: usize) -> Result<()> {
     if cluster.members().len() > 1 {
         tokio::time::sleep(std::time::Duration::from_secs(6)).await;
     }
+    // etcd 3.4 answers a change before its raft knows that it is applied, and drops the next one
+    // without an answer until then. This read goes through the log, and so comes after that.
+    let url = cluster.setup(through).endpoint();
+    let settle = async || node(&url, "GET /?quorum=true").await.map(drop);
     let added = members.member_add(learner(ports[0])).await?.into_inner();
     let id = added.member.context("no member")?.id;
     for port in ports {
+        settle().await?;
         ensure!(members.member_add(learner(port)).await.is_err());
     }
     let peer_urls = learner(ports[1]).peer_urls;
     let update = MemberUpdateRequest { id, peer_urls };
+    settle().await?;
     members.member_update(update).await?;
+    settle().await?;
     members.member_remove(MemberRemoveRequest { id }).await?;
     Ok(())
 }
