@@ -79,6 +79,37 @@ impl Server<'_> {
     }
 }
 
+/// The grants of each role since it was added.
+#[derive(Default)]
+struct GrantCounts(BTreeMap<String, usize>);
+
+impl GrantCounts {
+    /// Go's sort is stable only up to this length. Beyond it, etcd mixes up permissions with the
+    /// same key, see `docs/authentication.md`.
+    const MAX: usize = 12;
+
+    fn is_too_many(&self, call: &Call) -> Result<bool> {
+        let role = GrantCounts::granted_role(call)?;
+        Ok(role.is_some_and(|role| self.0.get(&role) == Some(&GrantCounts::MAX)))
+    }
+
+    fn count(&mut self, call: &Call) -> Result<()> {
+        if let Some(role) = GrantCounts::granted_role(call)? {
+            *self.0.entry(role).or_default() += 1;
+        } else if call.path.ends_with("/RoleDelete") {
+            self.0
+                .remove(&AuthRoleDeleteRequest::decode(&call.message[..])?.role);
+        }
+        Ok(())
+    }
+
+    fn granted_role(call: &Call) -> Result<Option<String>> {
+        let is_grant = call.path.ends_with("/RoleGrantPermission");
+        let grant = is_grant.then(|| AuthRoleGrantPermissionRequest::decode(&call.message[..]));
+        Ok(grant.transpose()?.map(|grant| grant.name))
+    }
+}
+
 /// The response without its first field.
 fn without_header(response: &[u8]) -> Result<Vec<u8>> {
     const HEADER: u32 = 1;
@@ -104,12 +135,16 @@ pub(super) async fn compare(clients: [&Client; 2], seed: u64, count: usize) -> R
         tokens: BTreeMap::new(),
     });
     let mut trace: Vec<String> = Vec::new();
+    let mut grants = GrantCounts::default();
     for _ in 0..count {
         let caller = pick(
             &mut random,
             &["root", "root", "root", "ann", "bob", "anonymous"],
         );
         let call = random_call(&mut random);
+        if grants.is_too_many(&call)? {
+            continue;
+        }
         let [reference, subject] = &mut servers;
         let (expected, answer) = (
             reference.ask(&call, caller).await?,
@@ -119,6 +154,9 @@ pub(super) async fn compare(clients: [&Client; 2], seed: u64, count: usize) -> R
         if expected != answer {
             let before = trace[trace.len().saturating_sub(25)..].join("\n");
             bail!("{before}\nbut ferrod answers {answer:?}");
+        }
+        if answer.is_ok() {
+            grants.count(&call)?;
         }
     }
     let answered = trace.iter().filter(|line| line.contains("-> Ok")).count();
