@@ -136,12 +136,17 @@ pub(super) async fn compare(clients: [&Client; 2], seed: u64, count: usize) -> R
     });
     let mut trace: Vec<String> = Vec::new();
     let mut grants = GrantCounts::default();
-    for _ in 0..count {
-        let caller = pick(
-            &mut random,
-            &["root", "root", "root", "ann", "bob", "anonymous"],
-        );
-        let call = random_call(&mut random);
+    let mut random_calls = |count| {
+        let callers = ["root", "root", "root", "ann", "bob", "anonymous"];
+        let calls = (0..count).map(|_| (pick(&mut random, &callers), random_call(&mut random)));
+        calls.collect::<Vec<_>>()
+    };
+    let mut calls = random_calls(count / 5);
+    for _ in 0..4 {
+        calls.extend(enabling().map(|call| ("root", call)));
+        calls.extend(random_calls(count / 5));
+    }
+    for (caller, call) in calls {
         if grants.is_too_many(&call)? {
             continue;
         }
@@ -202,6 +207,38 @@ fn login(name: &str, password: &str) -> Call {
         shown: format!("log in as {name:?} with {password:?}"),
         ..call("/etcdserverpb.Auth/Authenticate", request)
     }
+}
+
+/// Enables authentication, with a user who has logged in. Some seeds never get there by chance.
+fn enabling() -> impl Iterator<Item = Call> {
+    let add = |name: &str| {
+        let request = AuthUserAddRequest {
+            name: name.to_owned(),
+            password: "one".to_owned(),
+            options: Some(UserAddOptions::default()),
+            ..AuthUserAddRequest::default()
+        };
+        call("/etcdserverpb.Auth/UserAdd", request)
+    };
+    let delete = |name: &str| {
+        let name = name.to_owned();
+        call(
+            "/etcdserverpb.Auth/UserDelete",
+            AuthUserDeleteRequest { name },
+        )
+    };
+    let (user, role) = ("root".to_owned(), "root".to_owned());
+    let grant = AuthUserGrantRoleRequest { user, role };
+    [
+        add("root"),
+        call("/etcdserverpb.Auth/UserGrantRole", grant),
+        call("/etcdserverpb.Auth/AuthEnable", ()),
+        login("root", "one"),
+        delete("ann"),
+        add("ann"),
+        login("ann", "one"),
+    ]
+    .into_iter()
 }
 
 fn random_call(random: &mut Rng) -> Call {
