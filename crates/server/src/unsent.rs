@@ -23,8 +23,9 @@ use tokio::sync::Notify;
 const BYTES_MAX: usize = 64 << 20;
 /// The limit of an account of the member is one of so many parts of its memory.
 const MEMORY_PARTS: u64 = 8;
-/// That limit if the memory is not known, and the lowest one.
+/// That limit if the memory is not known.
 const MEMBER_BYTES_DEFAULT: usize = 2 * BYTES_MAX;
+/// That limit however little memory there is.
 const MEMBER_BYTES_MIN: usize = 16 << 20;
 /// A connection with less is taken for one that reads what it gets.
 const IDLE_BYTES_MAX: usize = 64 << 10;

@@ -101,7 +101,7 @@ pub fn v3_history_stays(ferrod: &Path) -> Result<()> {
     })
 }
 
-/// A member was stopped between its compaction and the end of the alarm. The writers go on.
+/// A member restarts with an alarm, and has history of `/v2` to compact. The writers go on.
 ///
 /// # Errors
 /// If a write is refused.

@@ -14,7 +14,7 @@ use crate::harness::{Cluster, Program, run_test};
 /// A member joins a restored one of a release that sends it only the log.
 ///
 /// # Errors
-/// If it sends a backup once it is alone, before or after a restart.
+/// If it sends a backup when it restarts alone.
 pub(crate) fn behind_an_older_member(old: &Program, new: &Path) -> Result<()> {
     run_test(async |folder| {
         let mut operator = Operator::begin(old, folder, 1).await?;

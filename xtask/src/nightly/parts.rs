@@ -8,7 +8,7 @@ use anyhow::Result;
 use crate::suites::{Suite, xtask};
 use crate::{e2e, fuzz, shell, sizes, users};
 
-/// Seeds of simulated clusters. Each runs twice, and 1,500 runs take nine minutes of one core.
+/// Seeds of simulated clusters. Each runs twice, and a run takes about 0.8 s of one core.
 const SEEDS: usize = 10_000;
 const SEEDS_PER_PART: usize = 4_000;
 
