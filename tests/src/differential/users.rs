@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, bail, ensure};
+use bytes::Bytes;
 use fastrand::Rng;
 use ferrod_proto::authpb::{Permission, UserAddOptions};
 use ferrod_proto::etcdserverpb::{
@@ -376,7 +377,7 @@ fn leases(random: &mut Rng) -> Call {
 }
 
 /// Requests with an empty key fail before their user is checked.
-fn key(random: &mut Rng) -> bytes::Bytes {
+fn key(random: &mut Rng) -> Bytes {
     (pick(random, &KEYS[..3])).into()
 }
 
@@ -389,19 +390,32 @@ fn put(random: &mut Rng) -> PutRequest {
     }
 }
 
+/// A range that may be empty, but is never inverted. etcd allows or denies an inverted one by the
+/// order of the user's permissions, see `docs/authentication.md`.
+fn key_range(random: &mut Rng) -> (Bytes, Bytes) {
+    let key = key(random);
+    let end = match pick(random, &ENDS) {
+        end @ ("" | "\0") => end.into(),
+        end => Bytes::from(end).max(key.clone()),
+    };
+    (key, end)
+}
+
 fn range(random: &mut Rng) -> RangeRequest {
+    let (key, range_end) = key_range(random);
     RangeRequest {
-        key: key(random),
-        range_end: (pick(random, &ENDS)).into(),
+        key,
+        range_end,
         serializable: random.bool(),
         ..RangeRequest::default()
     }
 }
 
 fn delete(random: &mut Rng) -> DeleteRangeRequest {
+    let (key, range_end) = key_range(random);
     DeleteRangeRequest {
-        key: key(random),
-        range_end: (pick(random, &ENDS)).into(),
+        key,
+        range_end,
         prev_kv: random.u8(..3) == 0,
     }
 }
