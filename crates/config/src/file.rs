@@ -36,8 +36,9 @@ fn plain(error: &std::io::Error) -> String {
     words.to_lowercase()
 }
 
-/// Parses a file into `settings`. Unknown keys are ignored.
+/// Parses a file into `settings`. Unknown keys are ignored, and a key without a value is not given.
 pub(crate) fn read(bytes: &[u8], settings: &mut FlagSettings) -> Result<(), Error> {
+    settings.are_from_file = true;
     let root = yaml::parse(&decode(bytes).ok_or(Error::Encoding)?)?;
     match &*root {
         YamlValue::Null => return Ok(()),
@@ -51,7 +52,13 @@ pub(crate) fn read(bytes: &[u8], settings: &mut FlagSettings) -> Result<(), Erro
             FileKey::Path(path) => path,
             FileKey::None => continue,
         };
-        let Some(node) = lookup(&root, path)? else {
+        let find = |path| -> Result<_, Error> {
+            Ok(lookup(&root, path)?.filter(|node| !flag.field.is_blank(node)))
+        };
+        let Some(node) = find(path)? else {
+            if find(&own_name)?.is_some() {
+                settings.misplaced.push(flag.name);
+            }
             continue;
         };
         flag.field

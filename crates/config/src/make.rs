@@ -50,7 +50,7 @@ pub(crate) struct ParsedParts {
 
 /// Makes a configuration of options that have passed all checks.
 pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
-    let from_file = settings.are_from_file();
+    let from_file = settings.are_from_file;
     let without_effect = WITHOUT_EFFECT.iter().copied();
     let deprecated = DEPRECATED
         .iter()

@@ -18,16 +18,15 @@ pub(crate) struct FlagSettings {
     pub options: Options,
     /// The flags that were given, by name. All others have their defaults.
     pub given: BTreeMap<&'static str, Source>,
+    /// Whether the values come from the configuration file, and no other source.
+    pub are_from_file: bool,
+    /// Flags that the file names at its top level, although their keys belong in a section.
+    pub misplaced: Vec<&'static str>,
 }
 
 impl FlagSettings {
     /// Whether the flag was given, even if with its default value.
     pub(crate) fn is_given(&self, flag: &str) -> bool {
         self.given.contains_key(flag)
-    }
-
-    /// Whether the values come from the configuration file, and no other source.
-    pub(crate) fn are_from_file(&self) -> bool {
-        self.given.values().any(|source| *source == Source::File)
     }
 }

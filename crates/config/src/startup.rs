@@ -17,7 +17,7 @@ use crate::validate::{self, NO_ADVERTISED_CLIENT_URLS};
 use crate::version;
 use crate::{
     Config, FeatureGates, StartError, audit_log, backups, compaction, distributed_tracing,
-    environment, file, help, log_options, make, renamed, unused_tls,
+    environment, file, help, ignored_security, log_options, make, renamed, unused_tls,
 };
 
 /// The input of a process that starts. Tests make their own.
@@ -347,6 +347,8 @@ impl Reader<'_> {
         self.keep_level_max(by_flags, &mut settings)?;
         self.events
             .push(DeferredEvent::new(Level::Info, LOADED_FILE).field("path", path));
+        let ignored = ignored_security::warnings(&settings, by_flags, &self.input.variables);
+        self.events.extend(ignored);
         Ok(settings)
     }
 

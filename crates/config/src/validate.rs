@@ -78,12 +78,12 @@ fn clear_defaults(settings: &mut FlagSettings) {
     if listens_by_flag && !settings.is_given("advertise-client-urls") {
         settings.options.advertise_client_urls.clear();
     }
-    let from_file = settings.are_from_file();
+    let from_file = settings.are_from_file;
     let has_cluster = settings.is_given("initial-cluster");
     let options = &mut settings.options;
     let discovers = !options.discovery_endpoints.is_empty() || !options.discovery_srv.is_empty();
     let is_replaced = match from_file {
-        // A key without a value counts as given, so etcd compares the value with the default.
+        // As in etcd, the default counts as not given, even if the file spells it out.
         true => discovers && options.initial_cluster == DEFAULT_INITIAL_CLUSTER,
         false => (discovers || !options.discovery_srv_name.is_empty()) && !has_cluster,
     };

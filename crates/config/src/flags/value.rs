@@ -133,15 +133,25 @@ impl Field {
         Ok(())
     }
 
-    /// Reads a value from the configuration file. An empty node keeps the default.
+    /// Whether a node of the configuration file says nothing, and leaves the default.
+    pub(crate) fn is_blank(self, node: &YamlValue) -> bool {
+        let needs_text = matches!(
+            self,
+            Field::Word(..)
+                | Field::Words(_)
+                | Field::Origins(_)
+                | Field::Gates(_)
+                | Field::Urls(_)
+        );
+        *node == YamlValue::Null || (needs_text && scalar(node).is_ok_and(|text| text.is_empty()))
+    }
+
+    /// Reads a value from a node of the configuration file that is not blank.
     pub(crate) fn set_from_file(
         self,
         options: &mut Options,
         node: &YamlValue,
     ) -> Result<(), ValueError> {
-        if *node == YamlValue::Null {
-            return Ok(());
-        }
         match self {
             Field::Bool(slot) => match node {
                 YamlValue::Bool(value) => *slot(options) = *value,
@@ -159,17 +169,11 @@ impl Field {
             }
             Field::List(slot) => *slot(options) = unique(list_in_file(node)?),
             Field::Text(slot) | Field::QuotedWord(slot, _) => *slot(options) = scalar(node)?,
-            // Unlike an empty flag, an empty text in the file keeps the default.
             Field::Word(..)
             | Field::Words(_)
             | Field::Origins(_)
             | Field::Gates(_)
-            | Field::Urls(_) => {
-                let text = scalar(node)?;
-                if !text.is_empty() {
-                    self.set(options, &text)?;
-                }
-            }
+            | Field::Urls(_) => self.set(options, &scalar(node)?)?,
             Field::Ignored => {}
         }
         Ok(())

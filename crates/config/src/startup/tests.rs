@@ -279,6 +279,47 @@ warning-apply-duration: -1
     let config = start.outcome.unwrap();
     assert_eq!(config.listen.client_urls.len(), 1);
     assert_eq!(config.compaction.batch_limit, None);
+    assert_eq!(config.named_origins(), [] as [&str; 0]);
+}
+
+#[test]
+fn a_key_without_a_value_opens_nothing() {
+    let mut input = input(&["--config-file=x"], &[]);
+    input.read_file =
+        |_| Ok(b"cors: ''\nenable-grpc-gateway: false\nenable-v2:\nenable-kv:\n".to_vec());
+    let config = prepared(&input).outcome.unwrap();
+    assert_eq!(config.named_origins(), [] as [&str; 0]);
+    assert!(!config.serves_kv() && !config.web.v2);
+
+    input.read_file = |_| Ok(b"cors: '*'\nenable-grpc-gateway: false\nenable-kv: true\n".to_vec());
+    let config = prepared(&input).outcome.unwrap();
+    assert_eq!(config.named_origins(), ["*"]);
+    assert!(config.serves_kv());
+}
+
+#[test]
+fn security_settings_that_a_file_overrules_are_named() {
+    let flags = [
+        "--config-file=x",
+        "--peer-crl-file=l",
+        "--tls-min-version=TLS1.3",
+    ];
+    let mut input = input(&flags, &[("ETCD_TRUSTED_CA_FILE", "ca")]);
+    input.read_file = |_| Ok(b"client-cert-auth: true\ntls-min-version: TLS1.3\n".to_vec());
+    let events = events_of(&prepared(&input));
+    let ignored: Vec<&str> = events
+        .iter()
+        .filter(|event| event.starts_with("warn security setting is ignored"))
+        .map(|event| event.rsplit(' ').next().unwrap())
+        .collect();
+    assert_eq!(
+        ignored,
+        [
+            r#"{"setting":"client-cert-auth","key":"client-transport-security.client-cert-auth"}"#,
+            r#"{"setting":"trusted-ca-file","key":"client-transport-security.trusted-ca-file"}"#,
+            r#"{"setting":"peer-crl-file","key":"peer-transport-security.crl-file"}"#,
+        ]
+    );
 }
 
 #[test]
