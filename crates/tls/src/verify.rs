@@ -115,11 +115,15 @@ fn unsupported_key(certificate: &Certificate) -> Distrust {
 }
 
 fn wrong_host(host: &str, listed: &Names) -> Distrust {
+    const SHOWN_CHARS_MAX: usize = 1000;
     let mut names = listed.dns.clone();
     names.extend(listed.addresses.iter().map(ToString::to_string));
     let names = match names.is_empty() {
         true => "no host (a common name does not count; it needs subject alternative names)".into(),
-        false => names.join(", "),
+        false => {
+            let names = names.join(", ");
+            names.escape_debug().take(SHOWN_CHARS_MAX).collect()
+        }
     };
     let host = host.to_owned();
     Distrust::Host { host, names }
@@ -269,4 +273,20 @@ fn is_only_for_tls12(scheme: SignatureScheme) -> bool {
             | SignatureScheme::RSA_PKCS1_SHA384
             | SignatureScheme::RSA_PKCS1_SHA512
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_names_of_a_certificate_are_shown_as_short_text() {
+        let names = Names {
+            dns: vec!["x\x1b[2J\ny".to_owned(), "z".repeat(100_000)],
+            ..Names::default()
+        };
+        let text = wrong_host("h", &names).to_string();
+        assert!(text.contains(r"valid for x\u{1b}[2J\ny, zzz"), "{text}");
+        assert!(text.len() < 2000);
+    }
 }
