@@ -106,7 +106,7 @@ fn requests_are_repeated_with_their_indexes() {
         "/a 4 0",
         "/d/ ferrod:directory 91",
         "/d/own y 41",
-        "/d/with x 91",
+        "/d/with x 191",
         "/empty/ ferrod:directory 0",
         "/late/ ferrod:directory 0",
         "/queue/00000000000000000007 7 0",
@@ -133,6 +133,18 @@ fn a_snapshot_file_has_the_tree_and_the_index() {
         (vec!["/f v 51".into()], 10)
     );
     assert!(V2Tree::parse(&json.as_bytes()[1..], true).is_err());
+
+    let nested = |parts| {
+        let wrap = |inner, _| node("/1/d", never, &format!(r#"{{"d":{inner}}}"#));
+        let root = (0..=parts).fold(file.clone(), wrap);
+        V2Tree::parse(
+            format!(r#"{{"Root":{root},"CurrentIndex":9}}"#).as_bytes(),
+            true,
+        )
+    };
+    assert!(nested(60).is_ok());
+    let refusal = nested(70).err().unwrap().to_string();
+    assert!(refusal.contains("more than 60 parts"), "{refusal}");
 }
 
 #[test]

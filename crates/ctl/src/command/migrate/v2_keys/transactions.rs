@@ -43,10 +43,6 @@ pub(super) fn payloads(nodes: &Nodes<'_>, now: i64) -> Vec<Bytes> {
         let Some(end) = node.end else { continue };
         let end = i64::try_from(end / 1_000_000_000 + 1).unwrap_or(i64::MAX);
         let ttl = Ttl::new(end - now, 2).unwrap_or(Ttl::MAX);
-        // It ends with its directory.
-        if above(path).any(|above| nodes[above].end.is_some_and(|end| Some(end) <= node.end)) {
-            continue;
-        }
         let id = dated::new_id(random.hash_one(path), ttl, now, false);
         leases.insert(*path, id.0);
         payloads.push(payload(Request::LeaseGrant(LeaseGrantRequest {

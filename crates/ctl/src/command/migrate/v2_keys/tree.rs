@@ -9,6 +9,9 @@ use serde::Deserialize;
 
 use crate::Error;
 
+const TOO_DEEP: &str = "a key of the v2 API has more than 60 parts: start etcd once more with \
+    --snapshot-count=1, and delete the key and its directories";
+
 /// The directory that is the root for clients.
 pub(super) const KEYS: &str = "/1";
 
@@ -79,7 +82,13 @@ impl V2Tree {
         if json.is_empty() {
             return Ok(tree);
         }
-        let stored: StoredTree = serde_json::from_slice(json).map_err(|error| failed(&error))?;
+        let stored: StoredTree = serde_json::from_slice(json).map_err(|error| {
+            // The parser has no code of its own for this error.
+            match error.to_string().starts_with("recursion limit exceeded") {
+                true => Error::Failed(TOO_DEEP.to_owned()),
+                false => failed(&error),
+            }
+        })?;
         tree.index = stored.current_index;
         let top = stored.root.children.unwrap_or_default();
         let mut waiting: Vec<StoredNode> = top.into_values().collect();
