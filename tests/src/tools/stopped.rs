@@ -104,8 +104,9 @@ async fn damaged_files(ctl: &Ferroctl<'_>, file: &Path) -> Result<()> {
     ensure!(outcome.is_success && outcome.errors.contains("no checksum"));
     fs::write(file, whole)?;
     damage(file, b"flushed")?;
-    ctl.fails(&format!("snapshot status {name}"), "expected sha256")
-        .await?;
+    let outcome = ctl.run(&format!("snapshot status -w json {name}")).await?;
+    ensure!(!outcome.is_success && outcome.errors.contains("is damaged"));
+    ensure!(outcome.output.contains("\"revision\":"));
     ctl.fails(&format!("hashkv {name}"), "expected sha256")
         .await?;
     Ok(())

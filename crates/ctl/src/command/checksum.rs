@@ -25,7 +25,7 @@ pub(super) fn verify(path: &Path, on_read: impl Fn(u64, u64)) -> Result<(), Erro
         BackupError::NoChecksum { .. } => {
             Error::Failed("snapshot missing hash but --skip-hash-check=false".to_owned())
         }
-        error => refusal(&error),
+        error => Error::Failed(reason(&error)),
     })
 }
 
@@ -40,7 +40,10 @@ pub(super) fn verify_if_present(path: &Path) -> Result<bool, Error> {
         return Ok(false);
     }
     let verified = read(path, |_, _| {})?;
-    verified.map(|()| true).map_err(|error| refusal(&error))
+    verified.map(|()| true).map_err(|error| {
+        let reason = reason(&error);
+        Error::Failed(format!("the file is damaged or was changed: {reason}"))
+    })
 }
 
 /// The outer error is that of the system, the inner one the verdict.
@@ -60,14 +63,14 @@ fn read(path: &Path, on_read: impl Fn(u64, u64)) -> Result<Result<(), BackupErro
     }
 }
 
-fn refusal(error: &BackupError) -> Error {
-    Error::Failed(match error {
+fn reason(error: &BackupError) -> String {
+    match error {
         BackupError::WrongChecksum { expected, found } => {
             let (expected, found) = (numbers(expected), numbers(found));
             format!("expected sha256 {expected}, got {found}")
         }
         error => error.to_string(),
-    })
+    }
 }
 
 /// Formats bytes like Go.

@@ -35,12 +35,15 @@ pub(in crate::command) fn run(args: Plain, session: &mut Session<'_, '_>) -> Res
     // Everything that a restore refuses is refused here too.
     drop(database);
     import::open(path)?;
-    if !checksum::verify_if_present(path)? {
+    let has_checksum = checksum::verify_if_present(path);
+    if matches!(has_checksum, Ok(false)) {
         session.terminal.complain(
             "Warning: the file has no checksum: it is a copy of a database, or cut off. A restore needs --skip-hash-check\n",
         )?;
     }
-    session.show(&status, &style)
+    // Whoever has only damaged backups needs their revisions to choose one.
+    session.show(&status, &style)?;
+    has_checksum.map(drop)
 }
 
 /// Reads the whole file.
