@@ -21,6 +21,8 @@ const SHORT_RESPONSE_BYTES: usize = 4 << 10;
 const LINE_BYTES_MAX: [usize; 2] = [4 << 10, 16 * 512 * 6 + (4 << 10)];
 /// Limit of a line of the metrics.
 const METRIC_BYTES_MAX: usize = 512;
+/// Limit of all metrics, which have series for each method and code.
+const METRICS_BYTES_MAX: usize = 512 << 10;
 /// Processor time is counted in steps of 10 ms, and includes work in the background.
 const TIME_NOISE: Duration = Duration::from_millis(500);
 
@@ -31,6 +33,8 @@ pub(super) struct Cost {
     response_bytes: usize,
     /// Whether the response has no data, and so no reason to be long.
     is_refusal: bool,
+    /// The size of a page that does not depend on the request.
+    page_bytes_max: usize,
     /// The growth of the peak.
     memory_bytes: usize,
     time: Duration,
@@ -71,6 +75,10 @@ impl Meter {
             request_bytes: request.bytes(),
             response_bytes,
             is_refusal,
+            page_bytes_max: match request.target.split('?').next() {
+                Some("/metrics" | "/dashboard") => METRICS_BYTES_MAX,
+                _ => 0,
+            },
             memory_bytes: peak.saturating_sub(memory),
             time: processor_time(self.pid)?.saturating_sub(time),
         })
@@ -108,10 +116,10 @@ impl Meter {
 
     /// The lines of logs and metrics that are too long, after all requests.
     pub(super) async fn lasting_excess(&self) -> Result<Vec<String>> {
-        let mut texts = vec![(
-            pages::get(&self.url, "/metrics").await?.text(),
-            METRIC_BYTES_MAX,
-        )];
+        let metrics = pages::get(&self.url, "/metrics").await?.text();
+        let bytes = metrics.len();
+        anyhow::ensure!(bytes <= METRICS_BYTES_MAX, "the metrics have {bytes} bytes");
+        let mut texts = vec![(metrics, METRIC_BYTES_MAX)];
         for (log, bytes_max) in self.logs.iter().zip(LINE_BYTES_MAX) {
             texts.push((
                 String::from_utf8_lossy(&std::fs::read(log)?).into_owned(),
@@ -136,7 +144,7 @@ pub(super) fn excess(small: &Cost, large: &Cost, compares_time: bool) -> Option<
         } else {
             12 * cost.request_bytes
         };
-        if cost.response_bytes > SHORT_RESPONSE_BYTES + data_bytes {
+        if cost.response_bytes > SHORT_RESPONSE_BYTES + cost.page_bytes_max + data_bytes {
             return Some(format!("a long response: {cost:?}"));
         }
         if cost.memory_bytes > 32 * MIB + 16 * cost.request_bytes {

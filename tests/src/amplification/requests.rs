@@ -43,14 +43,18 @@ const ROUTES: &[(&str, &str, &[&str])] = &[
     ("GET", "/livez", &["exclude", "verbose"]),
     ("GET", "/readyz", &["exclude", "verbose"]),
     ("GET", "/version", &[]),
+    ("GET", "/metrics", &[]),
+    ("GET", "/dashboard", &[]),
     ("GET", "/debug/vars", &[]),
     ("GET", "/debug/pprof", &[]),
     ("GET", "/dashboard/members", &["after"]),
     ("POST", "/v3/kv/put", &[]),
     ("GET", "/kv/k", &["prefix", "revision", "watch"]),
+    ("HEAD", "/kv/k", &["prefix"]),
     ("PUT", "/kv/k", &["prefix"]),
     ("DELETE", "/kv/k", &["prefix"]),
     ("GET", "/v2/keys/k", &["recursive", "sorted", "quorum", "wait", "waitIndex", "stream"]),
+    ("HEAD", "/v2/keys/k", &["recursive"]),
     ("PUT", "/v2/keys/k", &["value", "dir", "ttl", "prevValue", "prevIndex", "prevExist", "refresh"]),
     ("POST", "/v2/keys/k", &["value", "ttl"]),
     ("DELETE", "/v2/keys/k", &["recursive", "dir", "prevValue", "prevIndex"]),
@@ -58,6 +62,8 @@ const ROUTES: &[(&str, &str, &[&str])] = &[
     ("POST", "/v2/members", &[]),
     ("PUT", "/v2/members/1", &[]),
     ("GET", "/v2/machines", &[]),
+    ("GET", "/v2/stats/leader", &[]),
+    ("GET", "/v2/stats/self", &[]),
     ("GET", "/v2/stats/store", &[]),
 ];
 
@@ -396,5 +402,28 @@ fn within(path: &[&'static MessageField], value: &str) -> String {
     match first.is_repeated && !rest.is_empty() {
         true => format!("{{{key}\"{name}\":[{inner}]}}"),
         false => format!("{{{key}\"{name}\":{inner}}}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The gateway's routes come from the table of RPCs.
+    #[test]
+    fn each_released_route_has_cases() {
+        let released = include_str!("../../released/interface.txt").lines();
+        let routes =
+            released.filter_map(|line| line.strip_prefix("route client ")?.split_once(' '));
+        let routes: Vec<_> = routes
+            .filter(|(_, path)| !path.starts_with("/v3"))
+            .collect();
+        assert!(!routes.is_empty());
+        for (method, path) in routes {
+            let has_cases = |(known_method, known, _): &(&str, &str, _)| {
+                *known_method == method && path.starts_with(known.trim_end_matches(KEY))
+            };
+            assert!(ROUTES.iter().any(has_cases), "{method} {path}");
+        }
     }
 }
