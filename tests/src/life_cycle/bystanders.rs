@@ -60,11 +60,9 @@ impl Bystanders {
     /// Ends both, checks what they have seen, and adds it to the model.
     pub(super) async fn end(mut self, model: &mut Model, client: &Client) -> Result<()> {
         self.is_over.store(true, Ordering::Relaxed);
-        let acknowledged = self
-            .writer
-            .join_next()
-            .await
-            .context("there is a writer")??;
+        let ended = tokio::time::timeout(PATIENCE, self.writer.join_next()).await;
+        let ended = ended.context("no write is acknowledged")?;
+        let acknowledged = ended.context("there is a writer")??;
         let header = client.lease_revoke(self.lease).await?.header;
         let end = header.context("an answer has a header")?.revision;
         let mut seen: Vec<Change> = Vec::new();
@@ -85,9 +83,13 @@ impl Bystanders {
     }
 }
 
+/// Writes until the operation is over and one write is acknowledged.
 async fn write(client: Client, lease: i64, is_over: Arc<AtomicBool>) -> Vec<Change> {
     let mut acknowledged = Vec::new();
-    for number in (0..).take_while(|_: &u64| !is_over.load(Ordering::Relaxed)) {
+    for number in 0_u64.. {
+        if is_over.load(Ordering::Relaxed) && !acknowledged.is_empty() {
+            break;
+        }
         let key = Bytes::from(format!("bystander-{number}"));
         let request = PutRequest {
             key: key.clone(),

@@ -64,24 +64,28 @@ impl Operator {
     /// Carries out an operation, writes, and compares each member with the model.
     pub(super) async fn take(&mut self, step: Step) -> Result<()> {
         let member = usize::from(step.choice) % self.cluster.members().len();
-        let endpoints = self
-            .cluster
-            .members()
-            .map(|member| self.cluster.setup(member).endpoint());
         let bystanders = match step.operation.has_bystanders() {
-            true => Some(Bystanders::begin(&self.model, &Vec::from_iter(endpoints)).await?),
+            true => Some(self.begin_bystanders().await?),
             false => None,
         };
         self.carry_out(step, member).await?;
         if let Some(bystanders) = bystanders {
-            self.wait_for_leader().await?;
-            let client = self.client(0).await?;
-            bystanders
-                .end(&mut self.model, &client)
-                .await
-                .context("the clients meanwhile")?;
+            self.end_bystanders(bystanders).await?;
         }
         self.write_and_check(step.choice).await
+    }
+
+    async fn begin_bystanders(&self) -> Result<Bystanders> {
+        let endpoint = |member| self.cluster.setup(member).endpoint();
+        let endpoints: Vec<String> = self.cluster.members().map(endpoint).collect();
+        Bystanders::begin(&self.model, &endpoints).await
+    }
+
+    async fn end_bystanders(&mut self, bystanders: Bystanders) -> Result<()> {
+        self.wait_for_leader().await?;
+        let client = self.client(0).await?;
+        let ended = bystanders.end(&mut self.model, &client).await;
+        ended.context("the clients meanwhile")
     }
 
     /// Carries out operations, each at the first member.

@@ -7,6 +7,7 @@ use anyhow::{Result, ensure};
 
 use super::{Operator, ferroctl, restore_words};
 use crate::binaries;
+use crate::harness::Program;
 use crate::upgrade::HOLD;
 
 impl Operator {
@@ -33,27 +34,49 @@ impl Operator {
         self.cluster.start_all().await
     }
 
+    /// If the level is held, one member is rolled back and upgraded again.
     pub(super) async fn upgrade(&mut self, choice: u8) -> Result<()> {
-        self.serve_backup(
-            &binaries::released("ferrod")?,
-            &binaries::released("ferroctl")?,
-        )
-        .await?;
-        let program = match choice % 2 {
-            0 => self.program.clone(),
-            _ => self.program.clone().flag(HOLD),
+        let released = binaries::released("ferrod")?;
+        self.serve_backup(&released, &binaries::released("ferroctl")?)
+            .await?;
+        let is_held = choice % 2 == 1;
+        let program = match is_held {
+            true => self.program.clone().flag(HOLD),
+            false => self.program.clone(),
         };
         for member in self.cluster.members() {
-            self.cluster.stop(member).await?;
-            self.cluster
-                .configure(|other, setup| match other == member {
-                    true => setup.program(program.clone()),
-                    false => setup,
-                });
-            self.cluster.restart(member).await?;
-            self.write_and_check(choice).await?;
+            self.replace_program(member, &program, choice).await?;
+        }
+        if is_held {
+            let member = usize::from(choice) % self.cluster.members().len();
+            let old = self.program.clone().binary(&released);
+            self.replace_program(member, &old, choice).await?;
+            self.replace_program(member, &program, choice).await?;
         }
         Ok(())
+    }
+
+    /// Half of the choices kill the member, so that the other program finds entries to replay.
+    async fn replace_program(
+        &mut self,
+        member: usize,
+        program: &Program,
+        choice: u8,
+    ) -> Result<()> {
+        let bystanders = self.begin_bystanders().await?;
+        if choice % 4 < 2 {
+            self.cluster.stop(member).await?;
+        } else {
+            self.cluster.kill(member)?;
+        }
+        self.cluster
+            .configure(|other, setup| match other == member {
+                true => setup.program(program.clone()),
+                false => setup,
+            });
+        self.cluster.restart(member).await?;
+        self.end_bystanders(bystanders).await?;
+        self.write_and_check(choice).await
     }
 
     /// Replaces the cluster by three members of another server, whose own tool restores the backup.
