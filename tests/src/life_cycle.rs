@@ -23,8 +23,10 @@ use crate::harness::{Program, run_test};
 use operation::Shape;
 pub use operation::{Operation, Step};
 use operator::Operator;
-pub use unconfirmed::an_unconfirmed_member_sends_no_backup;
 pub(crate) use unconfirmed::behind_an_older_member;
+pub use unconfirmed::{
+    an_unconfirmed_member_sends_no_backup, unconfirmed_members_do_not_confirm_each_other,
+};
 pub use wrong_states::{
     a_lost_database_is_not_rebuilt_from_the_log, a_restored_database_does_not_overrule_the_cluster,
     differing_roles_are_found, members_without_the_backup_recover,

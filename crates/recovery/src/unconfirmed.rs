@@ -2,18 +2,45 @@
 //!
 //! It exists from the first start of a member that joins, or from a comparison that has found another one
 //! ahead, until a comparison has passed. Such a member may not know that clients need a password.
+//! The file lists the ids of the members that are ahead, or has `null`.
 
+use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use crate::StateFile;
+use crate::{Contents, StateFile};
 
 const FILE: StateFile = StateFile::named("unconfirmed");
+
+/// The path of the file, whether it exists or not.
+#[must_use]
+pub fn path(member_dir: &Path) -> PathBuf {
+    FILE.path(member_dir)
+}
 
 /// Whether the member in this directory is marked.
 #[must_use]
 pub fn is_marked(member_dir: &Path) -> bool {
-    FILE.path(member_dir).exists()
+    path(member_dir).exists()
+}
+
+/// The ids of the members that may have data which this one lacks.
+///
+/// # Errors
+/// Those of the file system.
+pub fn ahead(member_dir: &Path) -> io::Result<BTreeSet<u64>> {
+    Ok(match FILE.read(member_dir)? {
+        Contents::Valid(Some(ahead)) => ahead,
+        Contents::Valid(None) | Contents::Missing | Contents::Damaged => BTreeSet::new(),
+    })
+}
+
+/// Marks the member, and records which members are [`ahead`].
+///
+/// # Errors
+/// Those of the file system.
+pub fn mark_behind(member_dir: &Path, ahead: &BTreeSet<u64>) -> io::Result<()> {
+    FILE.write(member_dir, ahead)
 }
 
 /// Marks the member, unless it is marked.

@@ -29,11 +29,13 @@ pub(crate) use comparison::{check_before_serving, compare, request_comparison};
 pub(crate) use hashing::start as start_hashing;
 pub(crate) use summaries::SummaryComparison;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrod_peer::Origin;
 use ferrod_replica::{CompletionQueue, StartSummaries};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
 use crate::engine::Engine;
@@ -51,6 +53,8 @@ pub(crate) struct CorruptionChecker {
     origin: Origin,
     /// Whether a majority had the same summary as this member, at any time since its start.
     agrees_with_majority: AtomicBool,
+    /// The members that may have data which this one lacks, even if they do not answer any more.
+    ahead: Mutex<BTreeSet<u64>>,
     /// Receives the results of proposals; no runtime waits for them.
     completions: Arc<CompletionQueue>,
 }
@@ -60,6 +64,7 @@ impl CorruptionChecker {
         engine: Arc<Engine>,
         summaries: Arc<StartSummaries>,
         origin: Origin,
+        ahead: BTreeSet<u64>,
     ) -> CorruptionChecker {
         CorruptionChecker {
             engine,
@@ -68,6 +73,7 @@ impl CorruptionChecker {
             summaries,
             origin,
             agrees_with_majority: AtomicBool::new(false),
+            ahead: Mutex::new(ahead),
             completions: Arc::default(),
         }
     }

@@ -1,15 +1,19 @@
-//! A member that may lack data, and with them the users, sends no backup when it has no majority.
+//! A member that may lack data, and with them the users, neither serves nor sends a backup.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_proto::etcdserverpb::SnapshotRequest;
+use ferrod_recovery::unconfirmed;
 use tonic::Code;
 
 use super::Operation::{Backup, RestoreOnOne};
 use super::operator::{Operator, ends_with};
 use crate::damage::files::member_dir;
-use crate::harness::{Cluster, Program, run_test};
+use crate::harness::{Cluster, Program, Setup, run_test};
+
+const WAITS: &str = "serving no client until these members agree";
 
 /// A member joins a restored one of a release that sends it only the log.
 ///
@@ -29,12 +33,44 @@ pub(crate) fn behind_an_older_member(old: &Program, new: &Path) -> Result<()> {
         });
         cluster.spawn(1)?;
         ends_with(cluster, 1, "runs an older release").await?;
+        let ahead = unconfirmed::ahead(&member_dir(cluster.setup(1)))?;
+        ensure!(ahead.len() == 1, "it remembers {ahead:?} as ahead");
         cluster.kill(0)?;
-        refuses_a_backup_alone(cluster, 1).await
+        refuses_a_backup_alone(cluster, 1).await?;
+        cluster.kill(1)?;
+        refuses_to_be_forced(cluster, 1).await
     })
 }
 
-/// The mark of such a member lasts until it serves.
+/// A member has found another one ahead, which then stops. A new member agrees with the first.
+///
+/// # Errors
+/// If one of the two serves before the third is back.
+pub fn unconfirmed_members_do_not_confirm_each_other(binary: &Path) -> Result<()> {
+    run_test(async |folder| {
+        let mut cluster = Cluster::start(Program::new(binary), folder, 3).await?;
+        let ahead = BTreeSet::from([cluster.id(0).await?]);
+        cluster.kill_all()?;
+        let dirs = [1, 2].map(|member| member_dir(cluster.setup(member)));
+        unconfirmed::mark_behind(&dirs[0], &ahead)?;
+        unconfirmed::mark(&dirs[1])?;
+        refuses_to_be_forced(&mut cluster, 1).await?;
+        cluster.spawn(1)?;
+        cluster.spawn(2)?;
+        for (member, dir) in (1..).zip(&dirs) {
+            cluster.wait_for_log(member, WAITS).await?;
+            ensure!(unconfirmed::ahead(dir)? == ahead);
+        }
+        cluster.restart(0).await?;
+        for (member, dir) in (1..).zip(&dirs) {
+            cluster.wait_ready(member).await?;
+            ensure!(!unconfirmed::is_marked(dir), "the mark stays");
+        }
+        Ok(())
+    })
+}
+
+/// A damaged mark of wrong data counts like that of a member which may lack data, until it serves.
 ///
 /// # Errors
 /// If it has no effect, or stays.
@@ -42,14 +78,28 @@ pub fn an_unconfirmed_member_sends_no_backup(binary: &Path) -> Result<()> {
     run_test(async |folder| {
         let mut cluster = Cluster::start(Program::new(binary), folder, 2).await?;
         cluster.kill_all()?;
-        let mark = member_dir(cluster.setup(1)).join("unconfirmed");
-        std::fs::write(&mark, "")?;
+        let dir = member_dir(cluster.setup(1));
+        std::fs::write(dir.join("replacing"), "damaged")?;
         refuses_a_backup_alone(&mut cluster, 1).await?;
         cluster.restart(0).await?;
         cluster.put(1, "key", "value").await?;
-        ensure!(!mark.exists(), "the mark stays");
+        let is_marked = unconfirmed::is_marked(&dir) || dir.join("replacing").exists();
+        ensure!(!is_marked, "a mark stays");
         Ok(())
     })
+}
+
+async fn refuses_to_be_forced(cluster: &mut Cluster, member: usize) -> Result<()> {
+    let usual = cluster.setup(member).clone();
+    let forced = usual.clone().flag("--force-new-cluster");
+    let set = |cluster: &mut Cluster, new: &Setup| {
+        cluster.configure(|other, setup| if other == member { new.clone() } else { setup });
+    };
+    set(cluster, &forced);
+    cluster.spawn(member)?;
+    ends_with(cluster, member, "may lack data").await?;
+    set(cluster, &usual);
+    Ok(())
 }
 
 async fn refuses_a_backup_alone(cluster: &mut Cluster, member: usize) -> Result<()> {

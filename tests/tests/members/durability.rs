@@ -164,3 +164,9 @@ fn members_compare_their_roles_when_one_starts() {
 fn a_member_that_may_lack_data_sends_no_backup() {
     life_cycle::an_unconfirmed_member_sends_no_backup(FERROD.as_ref()).unwrap();
 }
+
+/// covers: D-26
+#[test]
+fn members_that_may_lack_data_wait_for_the_one_that_is_ahead() {
+    life_cycle::unconfirmed_members_do_not_confirm_each_other(FERROD.as_ref()).unwrap();
+}

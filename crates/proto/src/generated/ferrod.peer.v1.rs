@@ -761,6 +761,9 @@ pub struct SummaryResponse {
     pub summary: ::core::option::Option<StateSummary>,
     #[prost(message, optional, tag = "2")]
     pub origin: ::core::option::Option<Origin>,
+    /// A member that may have data which this one lacks, or 0.
+    #[prost(uint64, tag = "3")]
+    pub ahead: u64,
 }
 /// The numbers and checksums of `Summary` in the crate `store`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

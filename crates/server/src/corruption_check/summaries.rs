@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use ferrod_node::{LogIndex, MemberId, Role};
+use ferrod_node::{LogIndex, MemberId};
 use ferrod_peer::{Origin, RequestError, RequestTimeouts};
 use ferrod_proto::Code;
 use ferrod_proto::peer::{
@@ -34,7 +34,8 @@ const UNDECIDED_MAX: Duration = Duration::from_secs(30);
 
 /// The answer of a member about one entry.
 enum SummaryAnswer {
-    Summary(MemberSummary),
+    /// With a member that is ahead of it.
+    Summary(MemberSummary, Option<u64>),
     /// It got a snapshot in place of the entry, or has restarted since.
     Passed,
     /// It runs a version that makes no summaries.
@@ -46,6 +47,8 @@ struct Round {
     index: LogIndex,
     own: MemberSummary,
     others: Vec<MemberSummary>,
+    /// The members that are ahead of those which agree with this one.
+    ahead_of_equals: Vec<u64>,
     /// The members that run a version without summaries.
     older: Vec<MemberId>,
     /// Number of other members that have answered, with a summary or without one.
@@ -104,31 +107,41 @@ impl SummaryComparison {
     /// wrong, it is stopped instead.
     ///
     /// A member that `is_new` to the data needs an answer of another one. Any other member serves if
-    /// it reaches none, and is compared as soon as it does. `on_behind` is called while another
-    /// member may have data that this one lacks.
-    pub(crate) async fn pass(&mut self, is_new: bool, on_behind: impl Fn()) {
-        // The members that may have data which this one lacks, even if they do not answer any more.
-        let mut ahead = BTreeSet::new();
+    /// it reaches none, and is compared as soon as it does. `on_behind` is called whenever other
+    /// members than before may have data that this one lacks.
+    pub(crate) async fn pass(&mut self, is_new: bool, on_behind: impl Fn(&BTreeSet<u64>)) {
+        let checker = self.checker.clone();
+        let mut reported = BTreeSet::new();
+        let mut report = |ahead: &BTreeSet<u64>| {
+            checker.ahead.lock().clone_from(ahead);
+            if !ahead.is_empty() && *ahead != reported {
+                on_behind(ahead);
+                reported.clone_from(ahead);
+            }
+        };
+        let mut ahead = checker.ahead.lock().clone();
         loop {
-            if let Some(round) = self.checker.ask_for_summaries().await {
-                let engine = self.checker.engine.clone();
-                let members = &engine.cluster.load().members.present;
-                ahead.retain(|id: &MemberId| {
-                    members.contains_key(&id.0) && round.agreeing().all(|other| other != *id)
-                });
-                ahead.extend(self.act_on(&round).await);
+            if let Some(round) = checker.ask_for_summaries().await {
+                let cluster = checker.engine.cluster.load();
+                let members = &cluster.members.present;
+                // A new member may have its state from one that lacks data.
+                ahead.extend(round.ahead_of_equals.iter().filter(|_| is_new));
+                ahead.retain(|id| members.contains_key(id) && *id != round.own.member.0);
+                ahead.retain(|id| round.agreeing().all(|other| other.0 != *id));
+                ahead.extend(self.act_on(&round).await.iter().map(|member| member.0));
+                report(&ahead);
                 // Only a member that has applied the log from its beginning can lack a backup.
-                if is_new || self.checker.origin == Origin::Empty {
+                if is_new || checker.origin == Origin::Empty {
                     for older in &round.older {
-                        if !ahead.contains(older) && self.checker.differs_from_older(*older).await {
-                            ahead.insert(*older);
+                        if !ahead.contains(&older.0) && checker.differs_from_older(*older).await {
+                            ahead.insert(older.0);
+                            report(&ahead);
                         }
                     }
                 }
-                let leads = engine.node.status().soft.role == Role::Leader;
-                if !ahead.is_empty() {
-                    on_behind();
-                } else if !is_new || leads || round.answers_count > 0 {
+                let mut voters = members.values().filter(|member| !member.is_learner);
+                let is_alone = voters.all(|voter| voter.id == round.own.member.0);
+                if ahead.is_empty() && (!is_new || is_alone || round.answers_count > 0) {
                     return;
                 }
             }
@@ -221,6 +234,7 @@ impl CorruptionChecker {
                 origin: self.origin,
             },
             others: Vec::new(),
+            ahead_of_equals: Vec::new(),
             older: Vec::new(),
             answers_count: 0,
             members_count: cluster.members.present.len(),
@@ -228,7 +242,12 @@ impl CorruptionChecker {
         for answer in answers.into_iter().flatten() {
             round.answers_count += 1;
             match answer {
-                SummaryAnswer::Summary(other) => round.others.push(other),
+                SummaryAnswer::Summary(other, ahead) => {
+                    if other.summary == summary {
+                        round.ahead_of_equals.extend(ahead);
+                    }
+                    round.others.push(other);
+                }
                 SummaryAnswer::Older(member) => round.older.push(member),
                 SummaryAnswer::Passed => {}
             }
@@ -265,11 +284,18 @@ impl CorruptionChecker {
             Ok(Some(peer_response::Content::Summary(SummaryResponse {
                 summary: Some(summary),
                 origin,
-            }))) => Ok(SummaryAnswer::Summary(MemberSummary {
-                member: id,
-                summary: from_wire(summary),
-                origin: Origin::from_wire(origin),
-            })),
+                ahead,
+            }))) => {
+                let summary = MemberSummary {
+                    member: id,
+                    summary: from_wire(summary),
+                    origin: Origin::from_wire(origin),
+                };
+                Ok(SummaryAnswer::Summary(
+                    summary,
+                    (ahead != 0).then_some(ahead),
+                ))
+            }
             Ok(_) => Ok(SummaryAnswer::Passed),
             // It takes the request for an empty one.
             Err(RequestError::Peer(refused)) if refused.code == Code::InvalidArgument as i32 => {
@@ -301,6 +327,7 @@ impl CorruptionChecker {
         let response = SummaryResponse {
             summary: self.summaries.at(LogIndex(request.index)).map(to_wire),
             origin: Some(self.origin.to_wire()),
+            ahead: self.ahead.lock().first().copied().unwrap_or(0),
         };
         Ok(PeerResponse {
             content: Some(peer_response::Content::Summary(response)),

@@ -1,9 +1,12 @@
 //! A member whose log runs: it connects to the others, serves clients, and stops.
 
+use std::collections::BTreeSet;
+use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 
 use ferrod_config::{Config, Gate};
+use ferrod_node::MemberId;
 use ferrod_peer::PeerThread;
 use ferrod_recovery::{level_file, unconfirmed};
 use ferrod_replica::{CompletionQueue, WatchStreams};
@@ -61,10 +64,13 @@ impl<'m> RunningMember<'m> {
         let inboxes = opened.take_inboxes();
         let (stop, stopping) = watch::channel(false);
         let runtimes = start_runtimes(&opened, &stopping)?;
+        let ahead = unconfirmed::ahead(&config.member_dir())
+            .map_err(|source| Error::system("read which members are ahead", source))?;
         let checker = Arc::new(CorruptionChecker::new(
             opened.engine.clone(),
             opened.summaries.clone(),
             opened.newcomer().origin(),
+            ahead,
         ));
         let mut upkeep = upkeep::start(&opened.engine, &checker, config, inboxes);
         let handshakes = listeners.peer_handshakes();
@@ -189,17 +195,10 @@ async fn come_up(
 ) -> Result<SummaryComparison, Error> {
     let engine = &opened.engine;
     let recovers = engine.recovery.is_recovering();
-    let joins = !had_data && !opened.newcomer().is_newcomer();
     let member_dir = config.member_dir();
-    let mark_unconfirmed = || {
+    let is_unconfirmed = unconfirmed::is_marked(&member_dir);
+    if is_unconfirmed {
         engine.held_calls.note_unconfirmed();
-        // A member must be able to start on a full disk.
-        if let Err(error) = unconfirmed::mark(&member_dir) {
-            tracing::warn!(%error, "failed to note that this member may lack data");
-        }
-    };
-    if joins || unconfirmed::is_marked(&member_dir) {
-        mark_unconfirmed();
     }
     if recovers {
         recovery::wait_until_caught_up(engine, config).await?;
@@ -207,10 +206,10 @@ async fn come_up(
     first_start::wait_until_accepted(opened, &member_dir).await?;
     announce::publish(engine, config).await;
     let mut summaries = SummaryComparison::new(checker.clone());
-    summaries
-        .pass(recovers || !had_data, mark_unconfirmed)
-        .await;
-    if joins {
+    let is_new = recovers || !had_data || is_unconfirmed;
+    let on_behind = |ahead: &_| note_behind(engine, &member_dir, ahead);
+    summaries.pass(is_new, on_behind).await;
+    if is_unconfirmed {
         checker.check_against_leader().await;
     }
     if had_data && config.gates.is_enabled(Gate::InitialCorruptCheck) {
@@ -223,6 +222,22 @@ async fn come_up(
     unconfirmed::clear(&member_dir)
         .map_err(|source| Error::system("note that this member is complete", source))?;
     Ok(summaries)
+}
+
+/// Remembers which members are ahead, so that a restart without them does not let this one serve.
+fn note_behind(engine: &Engine, member_dir: &Path, ahead: &BTreeSet<u64>) {
+    engine.held_calls.note_unconfirmed();
+    // A member must be able to start on a full disk.
+    if let Err(error) = unconfirmed::mark_behind(member_dir, ahead) {
+        tracing::warn!(%error, "failed to note that this member may lack data");
+    }
+    let ids: Vec<String> = ahead.iter().map(|id| MemberId(*id).to_string()).collect();
+    tracing::error!(
+        members = ids.join(","),
+        path = %unconfirmed::path(member_dir).display(),
+        "serving no client until these members agree, because they may have data that this one lacks; \
+         if they are lost for good, stop all members and remove this file on each"
+    );
 }
 
 /// The events that stop a member.

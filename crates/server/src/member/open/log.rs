@@ -5,6 +5,7 @@ use std::sync::Arc;
 use ferrod_config::{Config, InitialMember};
 use ferrod_env::{Disk, RealDisk};
 use ferrod_node::{DurableLog, Entry, EntryKind, OpenedLog, mark_newcomer};
+use ferrod_recovery::unconfirmed;
 use ferrod_store::Store;
 use ferrod_wal::Identity;
 
@@ -34,7 +35,11 @@ pub(super) fn open_log(
             member: new.local.0,
         };
         dir.give_to(config, identity)?;
-        if !new.first.is_empty() {
+        if new.first.is_empty() {
+            // With a log, its next start could not tell that it has never been compared.
+            let marked = unconfirmed::mark(&config.member_dir());
+            marked.map_err(|source| Error::system("note that this member joins", source))?;
+        } else {
             origin::record_empty(&config.member_dir())?;
         }
         // A member that joins has no first entries: its log comes from the leader.

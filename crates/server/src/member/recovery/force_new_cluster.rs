@@ -2,6 +2,7 @@
 
 use ferrod_config::Config;
 use ferrod_node::{ConfState, DurableLog, MemberId, OpenedLog, StartingPoint};
+use ferrod_recovery::unconfirmed;
 use ferrod_replica::to_conf_change;
 use ferrod_store::{Member, MemberChange};
 
@@ -11,13 +12,20 @@ use crate::member::open::texts;
 /// Appends the removal of all other members to the log. Their ids are never used again.
 ///
 /// # Errors
-/// If the log cannot be written.
+/// If the member may lack data, or the log cannot be written.
 pub(in crate::member) fn force_new_cluster(
     config: &Config,
     log: &mut DurableLog,
     opened: &mut OpenedLog,
     from: &StartingPoint,
 ) -> Result<(), Error> {
+    let member_dir = config.member_dir();
+    if unconfirmed::is_marked(&member_dir) {
+        return Err(Error::Start(format!(
+            "--force-new-cluster cannot be used with a member that may lack data, and with them the users; if no other member and no backup is left, remove {}",
+            unconfirmed::path(&member_dir).display()
+        )));
+    }
     let local = MemberId(opened.identity.member);
     let changes = |conf: &ConfState| {
         let changes = member_changes(local, conf, || texts(&config.advertise_peer_urls));
@@ -42,6 +50,9 @@ pub(in crate::member) fn force_new_cluster(
         "local-member-id" = %local,
         "commit-index" = opened.recovered.hard_state().commit.0,
         "forcing restart member"
+    );
+    tracing::warn!(
+        "remove --force-new-cluster before you add members: each start with it drops them, and the writes that only they have"
     );
     Ok(())
 }

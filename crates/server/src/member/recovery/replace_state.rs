@@ -5,6 +5,7 @@
 //! of members can do this at the same time, in a cluster of any size. The marker stays until the
 //! end, and each step can be repeated after a crash.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use ferrod_node::{
     ConfState, DurableLog, HardState, LogBatch, LogIndex, MemberId, ReadyNumber, SnapshotMeta, Term,
 };
 use ferrod_peer::NewestState;
-use ferrod_recovery::{Contents, ReplacementMarker};
+use ferrod_recovery::{Contents, ReplacementMarker, unconfirmed};
 
 use super::quarantine::{free_number, put_aside};
 use super::{MemberOpener, OpenError, of_backend, of_node, of_store, system};
@@ -39,8 +40,8 @@ impl MemberOpener<'_> {
         let mut marker =
             match ReplacementMarker::read(&dir).map_err(|source| system("read", &path, source))? {
                 Contents::Valid(marker) => marker,
-                // With a damaged marker, the comparison at the start finds the difference again.
-                Contents::Missing | Contents::Damaged => return Ok(()),
+                Contents::Missing => return Ok(()),
+                Contents::Damaged => return Ok(self.compare_again()?),
             };
         if self.config.cluster.force_new {
             return Err(Error::Start(format!(
@@ -64,7 +65,24 @@ impl MemberOpener<'_> {
             tokio::time::sleep(ROUND_PAUSE).await;
         }
         origin::forget(&dir)?;
+        if unconfirmed::is_marked(&dir) {
+            // No member is known to be ahead of the new state.
+            let marked = unconfirmed::mark_behind(&dir, &BTreeSet::new());
+            marked.map_err(|source| system("write", &unconfirmed::path(&dir), source))?;
+        }
         Ok(remove_marker(self.config)?)
+    }
+
+    /// Replaces a damaged marker by a comparison, which finds the difference again.
+    fn compare_again(&self) -> Result<(), Error> {
+        let dir = self.config.member_dir();
+        tracing::error!(
+            path = %ReplacementMarker::path(&dir).display(),
+            "this file is damaged; the member serves when it has been compared with another one"
+        );
+        let marked = unconfirmed::mark(&dir);
+        marked.map_err(|source| system("write", &unconfirmed::path(&dir), source))?;
+        remove_marker(self.config)
     }
 
     /// Tries each source once. The inner error is the reason why the last one has failed.
