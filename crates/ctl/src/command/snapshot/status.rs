@@ -41,7 +41,7 @@ pub(in crate::command) fn run(args: Plain, session: &mut Session<'_, '_>) -> Res
             "Warning: the file has no checksum: it is a copy of a database, or cut off. A restore needs --skip-hash-check\n",
         )?;
     }
-    // Whoever has only damaged backups needs their revisions to choose one.
+    // An operator with only damaged backups needs their revisions to choose one.
     session.show(&status, &style)?;
     has_checksum.map(drop)
 }
