@@ -52,11 +52,12 @@ pub(crate) fn read(bytes: &[u8], settings: &mut FlagSettings) -> Result<(), Erro
             FileKey::Path(path) => path,
             FileKey::None => continue,
         };
-        let find = |path| -> Result<_, Error> {
+        let find = |path: &[&str]| -> Result<_, Error> {
             Ok(lookup(&root, path)?.filter(|node| !flag.field.is_blank(node)))
         };
         let Some(node) = find(path)? else {
-            if find(&own_name)?.is_some() {
+            let in_section = [&path[..path.len() - 1], &own_name].concat();
+            if find(&own_name)?.or(find(&in_section)?).is_some() {
                 settings.misplaced.push(flag.name);
             }
             continue;

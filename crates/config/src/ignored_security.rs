@@ -12,17 +12,24 @@ use crate::sources::FlagSettings;
 
 const IGNORED: &str = "security setting is ignored; the configuration file needs it under this key";
 
-/// One warning for each setting that the file lacks, but that a flag, a variable or a key in the
-/// wrong place asks for.
+/// Flags of other groups that close an interface or record access.
+const OTHERS: [&str; 4] = ["audit-log", "enable-grpc-gateway", "enable-kv", "enable-v2"];
+
+/// One warning for each setting that has another value by a flag or a variable than by the file, or
+/// whose key is in the wrong place.
 pub(crate) fn warnings(
     by_file: &FlagSettings,
     by_flags: &FlagSettings,
     variables: &BTreeMap<String, String>,
 ) -> Vec<DeferredEvent> {
-    let is_wanted = |flag: &&Flag| {
-        by_flags.is_given(flag.name)
-            || by_file.misplaced.contains(&flag.name)
-            || environment::present(variables, &flag.env_name()).is_some()
+    let is_ignored = |flag: &&Flag| {
+        let mut wanted = by_flags.options.clone();
+        let is_wanted = by_flags.is_given(flag.name)
+            || environment::present(variables, &flag.env_name())
+                .is_some_and(|text| flag.field.set(&mut wanted, text).is_ok());
+        let value = flag.field.show(&mut by_file.options.clone());
+        by_file.misplaced.contains(&flag.name)
+            || (is_wanted && flag.field.show(&mut wanted) != value)
     };
     let warning = |flag: &Flag| {
         let key = match flag.file_key {
@@ -32,10 +39,9 @@ pub(crate) fn warnings(
         let event = DeferredEvent::new(Level::Warn, IGNORED);
         event.field("setting", flag.name).field("key", key)
     };
-    FLAGS
-        .iter()
-        .filter(|flag| flag.group == FlagGroup::Security && !by_file.is_given(flag.name))
-        .filter(is_wanted)
-        .map(warning)
-        .collect()
+    let protects = |flag: &&Flag| {
+        matches!(flag.group, FlagGroup::Security | FlagGroup::Auth) || OTHERS.contains(&flag.name)
+    };
+    let ignored = FLAGS.iter().filter(protects).filter(is_ignored);
+    ignored.map(warning).collect()
 }

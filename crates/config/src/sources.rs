@@ -20,7 +20,7 @@ pub(crate) struct FlagSettings {
     pub given: BTreeMap<&'static str, Source>,
     /// Whether the values come from the configuration file, and no other source.
     pub are_from_file: bool,
-    /// Flags that the file names at its top level, although their keys belong in a section.
+    /// Flags that the file calls by their names, although they have other keys.
     pub misplaced: Vec<&'static str>,
 }
 

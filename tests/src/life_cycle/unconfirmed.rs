@@ -42,10 +42,10 @@ pub(crate) fn behind_an_older_member(old: &Program, new: &Path) -> Result<()> {
     })
 }
 
-/// A member has found another one ahead, which then stops. A new member agrees with the first.
+/// A member has found another one ahead, which then stops. A third agrees with the first.
 ///
 /// # Errors
-/// If one of the two serves before the third is back.
+/// If one of the two serves before the one that is ahead is back.
 pub fn unconfirmed_members_do_not_confirm_each_other(binary: &Path) -> Result<()> {
     run_test(async |folder| {
         let mut cluster = Cluster::start(Program::new(binary), folder, 3).await?;
@@ -53,7 +53,6 @@ pub fn unconfirmed_members_do_not_confirm_each_other(binary: &Path) -> Result<()
         cluster.kill_all()?;
         let dirs = [1, 2].map(|member| member_dir(cluster.setup(member)));
         unconfirmed::mark_behind(&dirs[0], &ahead)?;
-        unconfirmed::mark(&dirs[1])?;
         refuses_to_be_forced(&mut cluster, 1).await?;
         cluster.spawn(1)?;
         cluster.spawn(2)?;

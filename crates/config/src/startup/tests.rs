@@ -1,3 +1,5 @@
+use std::collections::BTreeSet;
+
 use ferrod_gotext::GoDuration;
 
 use super::*;
@@ -303,21 +305,31 @@ fn security_settings_that_a_file_overrules_are_named() {
         "--config-file=x",
         "--peer-crl-file=l",
         "--tls-min-version=TLS1.3",
+        "--enable-v2=false",
     ];
     let mut input = input(&flags, &[("ETCD_TRUSTED_CA_FILE", "ca")]);
-    input.read_file = |_| Ok(b"client-cert-auth: true\ntls-min-version: TLS1.3\n".to_vec());
+    input.read_file = |_| {
+        let text = "
+client-cert-auth: true
+tls-min-version: TLS1.3
+client-transport-security: {trusted-ca-file: '', client-crl-file: l}
+";
+        Ok(text.into())
+    };
     let events = events_of(&prepared(&input));
-    let ignored: Vec<&str> = events
+    let ignored = events
         .iter()
         .filter(|event| event.starts_with("warn security setting is ignored"))
         .map(|event| event.rsplit(' ').next().unwrap())
-        .collect();
+        .collect::<BTreeSet<_>>();
     assert_eq!(
-        ignored,
+        Vec::from_iter(ignored),
         [
             r#"{"setting":"client-cert-auth","key":"client-transport-security.client-cert-auth"}"#,
-            r#"{"setting":"trusted-ca-file","key":"client-transport-security.trusted-ca-file"}"#,
+            r#"{"setting":"client-crl-file","key":"client-transport-security.crl-file"}"#,
+            r#"{"setting":"enable-v2","key":"enable-v2"}"#,
             r#"{"setting":"peer-crl-file","key":"peer-transport-security.crl-file"}"#,
+            r#"{"setting":"trusted-ca-file","key":"client-transport-security.trusted-ca-file"}"#,
         ]
     );
 }

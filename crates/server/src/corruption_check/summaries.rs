@@ -124,8 +124,7 @@ impl SummaryComparison {
             if let Some(round) = checker.ask_for_summaries().await {
                 let cluster = checker.engine.cluster.load();
                 let members = &cluster.members.present;
-                // A new member may have its state from one that lacks data.
-                ahead.extend(round.ahead_of_equals.iter().filter(|_| is_new));
+                ahead.extend(&round.ahead_of_equals);
                 ahead.retain(|id| members.contains_key(id) && *id != round.own.member.0);
                 ahead.retain(|id| round.agreeing().all(|other| other.0 != *id));
                 ahead.extend(self.act_on(&round).await.iter().map(|member| member.0));
