@@ -52,7 +52,7 @@ impl World {
         let voters = self.voters_at_least();
         let others = self.hosts.values().filter(|host| host.id != id);
         let doubted = others.filter(|host| host.is_doubted()).count();
-        voters >= RECOVERY_VOTERS_MIN && doubted < (voters - 1) / 2
+        voters >= RECOVERY_VOTERS_MIN && doubted < (voters - 1) / 2 && self.others_know_removals(id)
     }
 
     /// All that was applied is gone. The log may still have it from the beginning, unless that was a

@@ -5,7 +5,7 @@
 //! was removed. A learner is promoted only when it has caught up. No change removes the majority
 //! from members that have lost data.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrod_node::{Proposal, ProposalId};
@@ -33,6 +33,8 @@ pub(super) struct Roster {
     unwanted: BTreeSet<u64>,
     /// Machines that are about to be turned off for ever.
     leaving: BTreeSet<u64>,
+    /// The number of removals that each member has applied.
+    removals_known: BTreeMap<u64, usize>,
     /// Learners that never start.
     absent: Vec<u64>,
     /// Ids that were given out to machines that came later, and to such learners.
@@ -77,6 +79,17 @@ impl World {
     /// Voters that there are at least, whatever becomes of what was asked for.
     pub(super) fn voters_at_least(&self) -> usize {
         self.roster.staying()
+    }
+
+    /// Whether a sound voter other than `id` knows of all removals. If none does, they still wait for
+    /// the vote of a machine that is gone.
+    pub(super) fn others_know_removals(&self, id: u64) -> bool {
+        let roster = &self.roster;
+        self.hosts.values().any(|host| {
+            let known = roster.removals_known.get(&host.id).copied().unwrap_or(0);
+            let is_sound_voter = roster.is_voter(host.id) && !host.is_doubted();
+            host.id != id && is_sound_voter && known == roster.members.removed.len()
+        })
     }
 
     /// The operator wants something.
@@ -205,6 +218,8 @@ impl World {
     /// A member has applied a removal, and answers it unless it only learns. Some operators turn
     /// the machine off at once.
     pub(super) fn removals_answered(&mut self, by: u64, members: &Members) {
+        let known = self.roster.removals_known.entry(by).or_default();
+        *known = members.removed.len().max(*known);
         let answers = members.present.get(&by).is_none_or(|by| !by.is_learner);
         let hosts = self.hosts.keys().copied().filter(|_| answers);
         let gone: Vec<u64> = hosts.filter(|id| members.removed.contains(id)).collect();
