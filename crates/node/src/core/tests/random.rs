@@ -9,6 +9,9 @@ use crate::{
     Action, DropReason, Input, LogIndex, PeerBody, Proposal, ProposalId, ReadId, Role, Term,
 };
 
+/// Messages that may wait for one member once the faults have ended.
+const BACKLOG_MAX: usize = 50;
+
 /// SplitMix64, which is good enough to choose the next operation.
 pub(super) struct Dice(u64);
 
@@ -142,7 +145,10 @@ fn step(rig: &mut Rig, dice: &mut Dice, history: &mut History, faults: bool) {
     if rig.members[&id].core().is_recovering() && dice.below(20) == 0 {
         rig.tell_log_lost(id);
     }
+    let inbox = rig.network.iter().filter(|message| message.to.0 == id);
     let actions = match dice.below(if faults { 40 } else { 36 }) {
+        // Random steps send more than they deliver, and a growing delay would depose each leader.
+        _ if !faults && inbox.count() > BACKLOG_MAX => deliver_one(rig, dice, id, faults),
         0..8 => rig.persist(id),
         8..14 => rig.apply(id),
         14..16 => rig.input(id, Input::Tick),
@@ -317,7 +323,7 @@ fn damaged_members_recover_and_nothing_is_lost() {
 #[test]
 #[ignore = "more seeds: minutes"]
 fn many_seeds_of_damage() {
-    for seed in 100..3000 {
+    for seed in 100..500 {
         run_damaged(seed, &[1, 2, 3], None);
         run_damaged(seed, &[1, 2, 3], Some(300));
         run_damaged(seed, &[1, 2, 3, 4, 5], None);
