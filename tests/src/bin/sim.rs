@@ -5,6 +5,9 @@ use std::process::ExitCode;
 use clap::Parser;
 use ferrod_tests::sim;
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Clusters in one thread, each from a seed, under every trouble, judged by every promise.
 #[derive(Debug, Parser)]
 #[command(name = "sim")]

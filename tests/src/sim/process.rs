@@ -32,6 +32,14 @@ pub(super) const TICK: Duration = Duration::from_millis(100);
 /// Ticks of the shortest election timeout.
 pub(super) const ELECTION_TICKS: u32 = 10;
 
+/// A linearizable read that waits for its index.
+pub(super) struct PendingRead {
+    pub(super) number: u64,
+    /// The highest index that any member had applied when the read began.
+    pub(super) must_see: u64,
+    pub(super) result: oneshot::Receiver<ReadIndexResult>,
+}
+
 /// A running member.
 pub(super) struct Process {
     pub(super) executor: Executor<Recorder, Wire>,
@@ -47,7 +55,7 @@ pub(super) struct Process {
     pub(super) waiters: BTreeMap<u64, Waiter>,
     pub(super) read_index: Arc<ReadIndexBatcher>,
     /// Linearizable reads that may not continue yet, by the number of their call.
-    pub(super) reads: Vec<(u64, oneshot::Receiver<ReadIndexResult>)>,
+    pub(super) reads: Vec<PendingRead>,
     /// Requests are numbered: member, boot, count.
     next_request: u64,
     /// When the node's next step is due, by the world's clock.

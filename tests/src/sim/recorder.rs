@@ -138,8 +138,8 @@ pub(super) struct Recorder {
     pub(super) has_users: bool,
 }
 
-/// One state in so many is hashed as a whole.
-const DIGEST_EVERY: u64 = 4;
+/// One state in so many is hashed as a whole. That reads all rows, and is the largest cost of a seed.
+const DIGEST_EVERY: u64 = 16;
 
 /// An entry that is about to be applied.
 struct Expected {

@@ -189,20 +189,24 @@ impl World {
     }
 
     /// Continues the linearizable reads that have their result.
-    pub(super) fn continue_reads(&mut self, id: u64) {
+    pub(super) fn continue_reads(&mut self, id: u64) -> Judged {
         let Some(process) = self.running(id) else {
-            return;
+            return Ok(());
         };
-        let mut settled = Vec::new();
-        process.reads.retain_mut(|(number, read)| {
-            let result = match read.try_recv() {
+        let (mut settled, mut must_see) = (Vec::new(), 0);
+        process.reads.retain_mut(|read| {
+            let may_continue = match read.result.try_recv() {
                 Ok(result) => result.is_ok(),
                 Err(TryRecvError::Empty) => return true,
                 Err(TryRecvError::Closed) => false,
             };
-            settled.push((*number, result));
+            if may_continue {
+                must_see = must_see.max(read.must_see);
+            }
+            settled.push((read.number, may_continue));
             false
         });
+        may_read(id, process, must_see)?;
         for (number, may_continue) in settled {
             match number {
                 LESSOR_READ if may_continue => {
@@ -217,6 +221,19 @@ impl World {
                 call => self.send_reply(call, Reply::Heard(Outcome::Refused(Refusal::Other))),
             }
         }
+        Ok(())
+    }
+
+    /// A member that would read without asking must have all that any member has applied.
+    pub(super) fn check_reads_without_index(&self) -> Judged {
+        for host in self.hosts.values() {
+            if let Some(process) = &host.running
+                && process.executor.handle().skips_read_index()
+            {
+                may_read(host.id, process, self.invariants.committed())?;
+            }
+        }
+        Ok(())
     }
 
     fn serve_read(&mut self, id: u64, number: u64) {
@@ -405,6 +422,18 @@ fn read(process: &mut Process, range: &RangeRequest) -> Outcome {
         Err(MvccError::Future) => Outcome::Refused(Refusal::FutureRevision),
         Err(error) => panic!("a read failed: {error}"),
     }
+}
+
+/// Finds a stale read even if no client has asked for a key that it misses.
+fn may_read(id: u64, process: &Process, must_see: u64) -> Judged {
+    if process.applied >= must_see {
+        return Ok(());
+    }
+    let text = format!(
+        "{id} may read at {}, but {must_see} was applied before",
+        process.applied
+    );
+    Err(Violation::new("P-KV-01", text))
 }
 
 fn response(answer: Answer) -> Option<Response> {

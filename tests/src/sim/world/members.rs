@@ -18,7 +18,7 @@ use crate::check::Violation;
 use crate::check::lease::LeaseEvent;
 use crate::sim::host::Damage;
 use crate::sim::invariants::Hashed;
-use crate::sim::process::{Process, Waiter};
+use crate::sim::process::{PendingRead, Process, Waiter};
 use crate::sim::workload::encode;
 
 /// The leader looks so often for leases that have run out.
@@ -273,10 +273,14 @@ impl World {
 
     /// Adds a linearizable read; [`World::continue_reads`] handles the result under this number.
     pub(super) fn ask_index(&mut self, id: u64, number: u64) {
-        let now = self.now;
+        let (now, must_see) = (self.now, self.invariants.committed());
         if let Some(process) = self.running(id) {
-            let read = process.read_index.join(process.executor.handle(), None);
-            process.reads.push((number, read));
+            let result = process.read_index.join(process.executor.handle(), None);
+            process.reads.push(PendingRead {
+                number,
+                must_see,
+                result,
+            });
             self.wake_node(id, now);
         }
     }
@@ -431,7 +435,8 @@ impl World {
         for (request, reason) in told.dropped {
             self.dropped(id, request, reason)?;
         }
-        self.continue_reads(id);
+        self.continue_reads(id)?;
+        self.check_reads_without_index()?;
         match told.failed {
             Some(text) => self.failed(id, &text),
             None => Ok(()),
