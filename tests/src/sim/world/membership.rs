@@ -194,6 +194,11 @@ impl World {
             return None;
         }
         self.roster.unwanted.insert(id);
+        let others = self.roster.members.present.keys().copied();
+        if let [last] = others.filter(|other| *other != id).collect::<Vec<_>>()[..] {
+            // It will read without asking anyone, so it must first apply what the other one has.
+            self.lag(last, 2_000);
+        }
         Some(MemberChange::Remove(id))
     }
 
