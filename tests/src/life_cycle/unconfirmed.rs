@@ -10,8 +10,9 @@ use tonic::Code;
 
 use super::Operation::{Backup, RestoreOnOne};
 use super::operator::{Operator, ends_with};
+use crate::clock::poll;
 use crate::damage::files::member_dir;
-use crate::harness::{Cluster, Program, Setup, run_test};
+use crate::harness::{Cluster, PATIENCE, Program, Setup, run_test};
 
 const WAITS: &str = "serving no client until these members agree";
 
@@ -35,6 +36,16 @@ pub(crate) fn behind_an_older_member(old: &Program, new: &Path) -> Result<()> {
         ends_with(cluster, 1, "runs an older release").await?;
         let ahead = unconfirmed::ahead(&member_dir(cluster.setup(1)))?;
         ensure!(ahead.len() == 1, "it remembers {ahead:?} as ahead");
+        // The first run may have ended before the commit of its name was on its disk.
+        cluster.spawn(1)?;
+        let log = || cluster.setup(1).log();
+        let waits_again = poll(PATIENCE, async || {
+            (log().matches(WAITS).count() > 1).then_some(())
+        });
+        waits_again
+            .await
+            .context("it does not wait after a restart")?;
+        cluster.stop(1).await?;
         cluster.kill(0)?;
         refuses_a_backup_alone(cluster, 1).await?;
         cluster.kill(1)?;
