@@ -9,7 +9,7 @@ use anyhow::Result;
 use crate::suites::{Suite, xtask};
 use crate::{e2e, fuzz, shell, sizes, users};
 
-/// Seeds of simulated clusters. A run takes about 0.5 s of one core.
+/// Seeds of simulated clusters. A run takes 0.3 to 0.5 s of one core.
 const SEEDS: usize = 10_000;
 const SEEDS_PER_PART: usize = 4_000;
 /// The first seeds of each part run twice, to show that a seed decides everything.
