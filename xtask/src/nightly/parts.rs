@@ -1,6 +1,5 @@
 //! The parts of the nightly run, and their suites.
 
-use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
 
@@ -9,11 +8,9 @@ use anyhow::Result;
 use crate::suites::{Suite, xtask};
 use crate::{e2e, fuzz, shell, sizes, users};
 
-/// Seeds of simulated clusters. A run takes 0.3 to 0.5 s of one core.
+/// Seeds of simulated clusters. Each runs twice, and a run takes 0.3 to 0.5 s of one core.
 const SEEDS: usize = 10_000;
 const SEEDS_PER_PART: usize = 4_000;
-/// The first seeds of each part run twice, to show that a seed decides everything.
-const REPEATED_SEEDS: usize = 100;
 
 /// Two fuzz targets run at a time, for ten minutes.
 const TARGETS_PER_PART: usize = 6;
@@ -197,14 +194,10 @@ fn long_tests(root: &Path) -> [Part; 2] {
 fn simulator(root: &Path) -> Vec<Part> {
     let mut parts = Vec::new();
     for (number, low) in (1..).zip((0..SEEDS).step_by(SEEDS_PER_PART)) {
-        let suite = |seeds: Range<usize>, flags: &[&str]| {
-            let mut sim = xtask(root, &["sim"]);
-            sim.args(flags).arg(format!("--seeds={seeds:?}"));
-            Suite::new(&format!("seeds {seeds:?}"), sim)
-        };
-        let (middle, high) = (low + REPEATED_SEEDS, SEEDS.min(low + SEEDS_PER_PART));
-        let suites = vec![suite(low..middle, &["--twice"]), suite(middle..high, &[])];
-        parts.push(Part::new(format!("sim-{number}"), suites));
+        let seeds = format!("{low}..{}", SEEDS.min(low + SEEDS_PER_PART));
+        let sim = xtask(root, &["sim", "--twice", &format!("--seeds={seeds}")]);
+        let suite = Suite::new(&format!("seeds {seeds}"), sim);
+        parts.push(Part::new(format!("sim-{number}"), vec![suite]));
     }
     let mutants = xtask(root, &["sim", "--mutants=all", "--minutes=10"]);
     parts.push(Part::new("mutants", vec![Suite::new("mutants", mutants)]));
