@@ -4,10 +4,11 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
+use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{
-    AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, StatusRequest,
-    alarm_request::AlarmAction,
+    AlarmMember, AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, DeleteRangeRequest,
+    StatusRequest, alarm_request::AlarmAction,
 };
 
 use crate::harness::{Client, Setup, block_on, free_port};
@@ -144,16 +145,16 @@ pub fn smallest_quota(ferrod: &Path) -> Result<()> {
         for number in 0.. {
             match put(&client, 4096).await {
                 Ok(now) => revision = now,
-                Err(_) => break,
+                Err(error) => {
+                    ensure_no_space(&error)?;
+                    break;
+                }
             }
             ensure!(number < ENOUGH, "the quota does not hold");
         }
         ensure!(revision > 0, "there is no room for a single value");
-        let list = AlarmRequest::default();
-        let alarms = client.maintenance().alarm(list).await?.into_inner().alarms;
-        let [alarm] = alarms[..] else {
-            bail!("{alarms:?} are raised");
-        };
+        let raised = alarms(&client).await?;
+        ensure!(raised.len() == 1, "{raised:?} are raised");
         let request = CompactionRequest {
             revision,
             physical: true,
@@ -164,12 +165,7 @@ pub fn smallest_quota(ferrod: &Path) -> Result<()> {
             .defragment(DefragmentRequest {})
             .await?;
         has_room("after a defragmentation").await?;
-        let request = AlarmRequest {
-            action: AlarmAction::Deactivate as i32,
-            member_id: alarm.member_id,
-            alarm: alarm.alarm,
-        };
-        client.maintenance().alarm(request).await?;
+        disarm(&client).await?;
         put(&client, 64).await.context("after a compaction")?;
         has_room("at the end").await
     })?;
@@ -178,9 +174,84 @@ pub fn smallest_quota(ferrod: &Path) -> Result<()> {
 }
 
 /// Puts one key, always the same; returns the revision.
+/// Puts that arrive together all pass the first check of the quota, and some exceed it only when
+/// they are applied. A client that is refused in either place must find the alarm at once.
+///
+/// # Errors
+/// When it does not.
+pub fn refusals_follow_their_alarm(ferrod: &Path) -> Result<()> {
+    const QUOTA_BYTES: usize = 512 << 10;
+    const ROUNDS: u64 = 40;
+    let dir = tempfile::tempdir()?;
+    let setup = Setup::new(ferrod, dir.path())?;
+    let setup = setup.flag(format!("--quota-backend-bytes={QUOTA_BYTES}"));
+    let member = setup.start()?;
+    block_on(async {
+        let client = Client::connect(&setup.endpoint()).await?;
+        let is_refused = async |delay: Duration| {
+            tokio::time::sleep(delay).await;
+            let Err(error) = put(&client, QUOTA_BYTES / 2).await else {
+                return Ok(false);
+            };
+            ensure_no_space(&error)?;
+            let raised = alarms(&client).await?;
+            ensure!(!raised.is_empty(), "a put is refused without an alarm");
+            Ok(true)
+        };
+        for round in 0..ROUNDS {
+            let delay = Duration::from_millis(round % 4);
+            tokio::try_join!(is_refused(Duration::ZERO), is_refused(delay))?;
+            ensure!(is_refused(Duration::ZERO).await?, "the quota does not hold");
+            let request = CompactionRequest {
+                revision: delete(&client).await?,
+                physical: true,
+            };
+            client.kv().compact(request).await?;
+            disarm(&client).await?;
+        }
+        Ok(())
+    })?;
+    member.kill()
+}
+
+fn ensure_no_space(error: &anyhow::Error) -> Result<()> {
+    let text = format!("{error:#}");
+    ensure!(
+        text.contains(ApiError::NoSpace.text()),
+        "a put fails: {text}"
+    );
+    Ok(())
+}
+
+async fn alarms(client: &Client) -> Result<Vec<AlarmMember>> {
+    let list = client.maintenance().alarm(AlarmRequest::default()).await?;
+    Ok(list.into_inner().alarms)
+}
+
+async fn disarm(client: &Client) -> Result<()> {
+    for alarm in alarms(client).await? {
+        let request = AlarmRequest {
+            action: AlarmAction::Deactivate as i32,
+            member_id: alarm.member_id,
+            alarm: alarm.alarm,
+        };
+        client.maintenance().alarm(request).await?;
+    }
+    Ok(())
+}
+
 async fn put(client: &Client, value_bytes: usize) -> Result<i64> {
     const LIMIT: Duration = Duration::from_secs(20);
     let put = client.put("key", vec![b'x'; value_bytes]);
     let answer = tokio::time::timeout(LIMIT, put).await;
     Ok(answer.context("a put is not answered")??)
+}
+
+async fn delete(client: &Client) -> Result<i64> {
+    let request = DeleteRangeRequest {
+        key: "key".into(),
+        ..DeleteRangeRequest::default()
+    };
+    let deleted = client.kv().delete_range(request).await?.into_inner();
+    Ok(deleted.header.context("a header")?.revision)
 }

@@ -125,6 +125,8 @@ pub(crate) struct Engine {
     pub(crate) random: RealRandom,
     /// The store has exceeded its quota, and the alarm is not raised yet.
     pub(crate) quota_exceeded: Arc<AtomicBool>,
+    /// Held while the alarm for `quota_exceeded` is raised.
+    pub(crate) raising_no_space: tokio::sync::Mutex<()>,
     /// The disk is full, so requests that need space are refused.
     pub(crate) disk_full: Arc<AtomicBool>,
     /// Signals the end of a compaction.

@@ -45,6 +45,12 @@ fn the_smallest_quota_leaves_room_for_some_keys() {
     limits::smallest_quota(FERROD.as_ref()).unwrap();
 }
 
+/// covers: D-12
+#[test]
+fn a_put_that_exceeds_the_quota_is_answered_after_the_alarm() {
+    limits::refusals_follow_their_alarm(FERROD.as_ref()).unwrap();
+}
+
 /// `e2e amplification` has all requests, at a larger size.
 /// covers: U-15
 #[test]

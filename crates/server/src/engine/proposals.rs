@@ -195,6 +195,11 @@ impl Engine {
                     return Ok(answer);
                 }
                 Err(ProposalError::Dropped(reason)) => reason,
+                Err(ProposalError::Refused(ApiError::NoSpace)) => {
+                    // As in etcd, a client that is refused finds the alarm, and can clear it.
+                    self.raise_if_exceeded(waiter.completions).await;
+                    return Err(ApiError::NoSpace.into());
+                }
                 Err(error) => return Err(request_error(error)),
             };
             match reason {

@@ -6,6 +6,7 @@ use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
 use ferrod_replica::CompletionQueue;
+use futures_util::future::BoxFuture;
 
 use super::Engine;
 use std::sync::Arc;
@@ -64,18 +65,27 @@ impl Engine {
         Err(ApiError::NoSpace.into())
     }
 
-    /// Raises the alarm, if applied requests have exceeded the quota.
+    /// Raises the alarm, if applied requests have exceeded the quota. If another caller is raising
+    /// it, this waits for that.
     ///
     /// The rows of a compaction that this member has not deleted yet are no reason: a member with
     /// a slow disk would stop the writes of a cluster that has room.
-    pub(crate) async fn raise_if_exceeded(&self, completions: &Arc<CompletionQueue>) {
-        let is_deleting = self.views.compaction_finished() < self.views.load().compacted();
-        if self.quota_exceeded.swap(false, Ordering::Relaxed)
-            && !is_deleting
-            && !self.cluster.is_raised(AlarmType::Nospace)
-        {
-            self.raise_no_space(completions).await;
-        }
+    pub(crate) fn raise_if_exceeded<'e>(
+        &'e self,
+        completions: &'e Arc<CompletionQueue>,
+    ) -> BoxFuture<'e, ()> {
+        Box::pin(async {
+            let _raising = self.raising_no_space.lock().await;
+            if !self.quota_exceeded.load(Ordering::Relaxed) {
+                return;
+            }
+            let is_deleting = self.views.compaction_finished() < self.views.load().compacted();
+            if !is_deleting && !self.cluster.is_raised(AlarmType::Nospace) {
+                self.raise_no_space(completions).await;
+            }
+            // Only now, so that a caller that is canceled leaves the work to the next one.
+            self.quota_exceeded.store(false, Ordering::Relaxed);
+        })
     }
 
     async fn raise_no_space(&self, completions: &Arc<CompletionQueue>) {

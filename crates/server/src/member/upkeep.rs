@@ -86,7 +86,7 @@ async fn end_waits(engine: Arc<Engine>) {
         let expired = engine.pending_requests.expire(engine.clock.now());
         // This is a separate task, because the timeout of the alarm depends on this loop.
         let (raising, completions) = (engine.clone(), completions.clone());
-        tokio::spawn(async move { raising.raise_if_exceeded(&completions).await }.boxed());
+        tokio::spawn(async move { raising.raise_if_exceeded(&completions).await });
         engine.metrics.server.proposals_pending.sub(expired as i64);
         engine
             .metrics

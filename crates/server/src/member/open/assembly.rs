@@ -426,6 +426,7 @@ impl SharedParts {
             ids: Arc::new(ids),
             random: calls.random,
             quota_exceeded: self.quota_exceeded,
+            raising_no_space: tokio::sync::Mutex::default(),
             disk_full: self.disk_full,
             compacted: self.compacted,
             backup_permits: Arc::new(Semaphore::new(backup::SENT_MAX)),
