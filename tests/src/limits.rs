@@ -173,7 +173,6 @@ pub fn smallest_quota(ferrod: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Puts one key, always the same; returns the revision.
 /// Puts that arrive together all pass the first check of the quota, and some exceed it only when
 /// they are applied. A client that is refused in either place must find the alarm at once.
 ///
@@ -240,6 +239,7 @@ async fn disarm(client: &Client) -> Result<()> {
     Ok(())
 }
 
+/// Puts one key, always the same; returns the revision.
 async fn put(client: &Client, value_bytes: usize) -> Result<i64> {
     const LIMIT: Duration = Duration::from_secs(20);
     let put = client.put("key", vec![b'x'; value_bytes]);
