@@ -25,7 +25,8 @@ pub use operation::{Operation, Step};
 use operator::Operator;
 pub(crate) use unconfirmed::behind_an_older_member;
 pub use unconfirmed::{
-    an_unconfirmed_member_sends_no_backup, unconfirmed_members_do_not_confirm_each_other,
+    an_interrupted_joiner_stays_unconfirmed, an_unconfirmed_member_sends_no_backup,
+    unconfirmed_members_do_not_confirm_each_other,
 };
 pub use wrong_states::{
     a_lost_database_is_not_rebuilt_from_the_log, a_restored_database_does_not_overrule_the_cluster,

@@ -99,6 +99,29 @@ pub fn an_unconfirmed_member_sends_no_backup(binary: &Path) -> Result<()> {
     })
 }
 
+/// The first start of a member that joins ends right after it has created its log.
+///
+/// # Errors
+/// If it counts as compared afterwards, or cannot join.
+pub fn an_interrupted_joiner_stays_unconfirmed(binary: &Path) -> Result<()> {
+    run_test(async |folder| {
+        let mut cluster = Cluster::start(Program::new(binary), folder, 1).await?;
+        cluster.put(0, "key", "value").await?;
+        cluster.add(0, true).await?;
+        let dir = member_dir(cluster.setup(1));
+        // A start reads this file after it has opened the log.
+        let obstacle = dir.join("met");
+        std::fs::create_dir_all(&obstacle)?;
+        cluster.spawn(1)?;
+        ends_with(&mut cluster, 1, "read the starts of other members").await?;
+        ensure!(unconfirmed::is_marked(&dir), "it has a log, and no mark");
+        std::fs::remove_dir(obstacle)?;
+        cluster.restart(1).await?;
+        ensure!(!unconfirmed::is_marked(&dir), "the mark stays");
+        cluster.wait_in_step().await
+    })
+}
+
 async fn refuses_to_be_forced(cluster: &mut Cluster, member: usize) -> Result<()> {
     let usual = cluster.setup(member).clone();
     let forced = usual.clone().flag("--force-new-cluster");

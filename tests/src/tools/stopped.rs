@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use anyhow::{Context, Result, ensure};
+use ferrod_recovery::unconfirmed;
 
 use super::{Ferroctl, at, restore};
 use crate::harness::{Cluster, Program, Setup, run_test};
@@ -82,6 +83,12 @@ pub fn of_stopped_member(ferrod: &Path, ferroctl: &Path) -> Result<()> {
         )
         .await?;
         fs::rename(&outside, &wal)?;
+
+        ensure!(!said.contains("may lack data"), "{said}");
+        unconfirmed::mark(&dir.join("member"))?;
+        let outcome = ctl.run(&save).await?;
+        let warns = outcome.is_success && outcome.errors.contains("may lack data");
+        ensure!(warns, "{}", outcome.errors);
 
         let marker = dir.join("member/recovering");
         fs::write(&marker, "")?;

@@ -170,3 +170,9 @@ fn a_member_that_may_lack_data_sends_no_backup() {
 fn members_that_may_lack_data_wait_for_the_one_that_is_ahead() {
     life_cycle::unconfirmed_members_do_not_confirm_each_other(FERROD.as_ref()).unwrap();
 }
+
+/// covers: D-26
+#[test]
+fn a_member_that_joins_is_marked_before_it_has_a_log() {
+    life_cycle::an_interrupted_joiner_stays_unconfirmed(FERROD.as_ref()).unwrap();
+}
