@@ -195,11 +195,7 @@ impl Engine {
                     return Ok(answer);
                 }
                 Err(ProposalError::Dropped(reason)) => reason,
-                Err(ProposalError::Refused(ApiError::NoSpace)) => {
-                    // As in etcd, a client that is refused finds the alarm, and can clear it.
-                    self.raise_if_exceeded(waiter.completions).await;
-                    return Err(ApiError::NoSpace.into());
-                }
+                Err(ProposalError::Refused(ApiError::NoSpace)) => break,
                 Err(error) => return Err(request_error(error)),
             };
             match reason {
@@ -217,6 +213,10 @@ impl Engine {
                 reason => return Err(reason.into()),
             }
         }
+        // As in etcd, a client that is refused finds the alarm, and can clear it. This waits outside
+        // of the loop, where it takes no more space in the future of each put.
+        self.raise_if_exceeded(waiter.completions).await;
+        Err(ApiError::NoSpace.into())
     }
 
     /// Registers the caller under the id of the request, and hands the proposal to the node.
