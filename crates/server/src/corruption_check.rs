@@ -21,6 +21,7 @@ mod hashes;
 mod hashing;
 mod joining;
 mod report;
+mod start_wait;
 mod summaries;
 mod summary_verdict;
 mod verdict;

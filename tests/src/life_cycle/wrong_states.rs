@@ -133,7 +133,7 @@ pub fn differing_roles_are_found(binary: &Path) -> Result<()> {
         let mut operator = Operator::begin(&Program::new(binary), folder, 3).await?;
         operator.cluster.stop(1).await?;
         add_role_behind_the_log(operator.cluster.setup(1))?;
-        ends_before_serving(&mut operator.cluster, 1, WRONG).await?;
+        waits_for_the_third_member(&mut operator.cluster).await?;
         operator.cluster.restart(1).await?;
         operator.take_all(&[super::Operation::Remove]).await?;
 
@@ -153,22 +153,33 @@ pub fn differing_roles_are_found(binary: &Path) -> Result<()> {
     })
 }
 
+/// Member 1 differs from member 0, and member 2 answers late.
+async fn waits_for_the_third_member(cluster: &mut Cluster) -> Result<()> {
+    let before = times_served(cluster, 1);
+    cluster.process(2)?.pause()?;
+    cluster.spawn(1)?;
+    let words = "it is not known which are right";
+    cluster.wait_for_log(1, words).await?;
+    cluster.process(2)?.resume()?;
+    ends_with(cluster, 1, WRONG).await?;
+    ensure!(times_served(cluster, 1) == before, "it has served clients");
+    Ok(())
+}
+
 async fn ends_before_serving(cluster: &mut Cluster, member: usize, words: &str) -> Result<()> {
-    let served = |cluster: &Cluster| {
-        cluster
-            .setup(member)
-            .log()
-            .matches("ready to serve")
-            .count()
-    };
-    let before = served(cluster);
+    let before = times_served(cluster, member);
     cluster.spawn(member)?;
     ends_with(cluster, member, words).await?;
     ensure!(
-        served(cluster) == before,
+        times_served(cluster, member) == before,
         "member {member} has served clients"
     );
     Ok(())
+}
+
+fn times_served(cluster: &Cluster, member: usize) -> usize {
+    let log = cluster.setup(member).log();
+    log.matches("ready to serve").count()
 }
 
 /// Leaves a stopped member as if it had received all entries of another one, and no snapshot.

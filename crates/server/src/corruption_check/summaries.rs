@@ -18,6 +18,7 @@ use ferrod_proto::peer::{
 use ferrod_store::{Member, Summary};
 
 use super::CorruptionChecker;
+use super::start_wait::{Evidence, StartWait, UNDECIDED_MAX};
 use super::summary_verdict::{MemberSummary, SummaryVerdict, compare_summaries};
 
 /// Limit of waiting until this member has applied the requested entry.
@@ -27,10 +28,6 @@ const CATCH_UP_POLL: Duration = Duration::from_millis(2);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between two comparisons, while one is incomplete or undecided.
 const PAUSE: Duration = Duration::from_millis(500);
-
-/// Time for which members without a summary may still decide a difference. An alarm stays until a
-/// person disarms it, even if the difference heals by itself.
-const UNDECIDED_MAX: Duration = Duration::from_secs(30);
 
 /// The answer of a member about one entry.
 enum SummaryAnswer {
@@ -67,6 +64,28 @@ impl Round {
             .iter()
             .filter(|other| other.summary == self.own.summary);
         agreeing.map(|other| other.member)
+    }
+
+    fn has_all_summaries(&self) -> bool {
+        self.others.len() + 1 == self.members_count
+    }
+
+    fn agrees_with_majority(&self) -> bool {
+        self.agreeing().count() + 1 > self.members_count / 2
+    }
+
+    /// The only voter `is_alone`.
+    fn evidence(&self, is_alone: bool) -> Evidence {
+        let is_right = self.verdict() == SummaryVerdict::Right;
+        if self.has_all_summaries() || (is_right && self.agrees_with_majority()) {
+            Evidence::Complete
+        } else if !is_right {
+            Evidence::Disputed
+        } else if self.answers_count > 0 || is_alone {
+            Evidence::Partial
+        } else {
+            Evidence::None
+        }
     }
 
     fn describe(&self) -> String {
@@ -107,8 +126,8 @@ impl SummaryComparison {
     /// wrong, it is stopped instead.
     ///
     /// A member that `is_new` to the data needs an answer of another one. Any other member serves if
-    /// it reaches none, and is compared as soon as it does. `on_behind` is called whenever other
-    /// members than before may have data that this one lacks.
+    /// it reaches none for a while, and is compared as soon as it does. `on_behind` is called
+    /// whenever other members than before may have data that this one lacks.
     pub(crate) async fn pass(&mut self, is_new: bool, on_behind: impl Fn(&BTreeSet<u64>)) {
         let checker = self.checker.clone();
         let mut reported = BTreeSet::new();
@@ -120,6 +139,8 @@ impl SummaryComparison {
             }
         };
         let mut ahead = checker.ahead.lock().clone();
+        let clock = &checker.engine.clock;
+        let mut wait = StartWait::new(is_new, clock.now());
         loop {
             if let Some(round) = checker.ask_for_summaries().await {
                 let cluster = checker.engine.cluster.load();
@@ -140,7 +161,7 @@ impl SummaryComparison {
                 }
                 let mut voters = members.values().filter(|member| !member.is_learner);
                 let is_alone = voters.all(|voter| voter.id == round.own.member.0);
-                if ahead.is_empty() && (!is_new || is_alone || round.answers_count > 0) {
+                if wait.ends_with(round.evidence(is_alone), clock.now()) && ahead.is_empty() {
                     return;
                 }
             }
@@ -169,7 +190,7 @@ impl SummaryComparison {
                 if round.answers_count + 1 == round.members_count {
                     self.completed = round.index;
                 }
-                if round.agreeing().count() + 1 > round.members_count / 2 {
+                if round.agrees_with_majority() {
                     self.checker
                         .agrees_with_majority
                         .store(true, Ordering::Relaxed);
@@ -203,8 +224,7 @@ impl SummaryComparison {
                 now
             }
         };
-        let is_final =
-            round.others.len() + 1 == round.members_count || now >= since + UNDECIDED_MAX;
+        let is_final = round.has_all_summaries() || now >= since + UNDECIDED_MAX;
         if is_final && self.completed < round.index {
             self.completed = round.index;
             self.checker.raise_alarms(&[MemberId::NONE]).await;
