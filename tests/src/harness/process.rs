@@ -422,12 +422,13 @@ impl Setup {
             .create(true)
             .append(true)
             .open(self.log_path())?;
-        let ready = Some(follow(stderr, log));
+        let (ready, copying) = follow(stderr, log);
         let setup = self.clone();
         Ok(Member {
             setup,
             child,
-            ready,
+            ready: Some(ready),
+            copying,
         })
     }
 
@@ -479,6 +480,8 @@ pub struct Member {
     child: Child,
     /// Gets a message when the member serves. `None` after [`Member::wait`].
     ready: Option<Receiver<()>>,
+    /// Is disconnected when the whole log has been copied.
+    copying: Receiver<()>,
 }
 
 impl Member {
@@ -607,14 +610,21 @@ impl Drop for Member {
         // This only fails if the process has already ended.
         let _ = self.child.kill();
         let _ = self.child.wait();
+        // Tests read the last lines next. A launcher may have left a process that holds the pipe.
+        let _ = self.copying.recv_timeout(Duration::from_secs(2));
     }
 }
 
-/// Copies the log to a file on another thread, and reports the line which means that the server is
-/// ready.
-fn follow(stderr: impl std::io::Read + Send + 'static, mut log: std::fs::File) -> Receiver<()> {
+/// Copies the log to a file on another thread. The first receiver reports the line which means that
+/// the server is ready, and the second is disconnected at the end of the log.
+fn follow(
+    stderr: impl std::io::Read + Send + 'static,
+    mut log: std::fs::File,
+) -> (Receiver<()>, Receiver<()>) {
     let (ready, ready_rx) = channel();
+    let (copying, copying_rx) = channel();
     std::thread::spawn(move || {
+        let _copying = copying;
         let mut ready = Some(ready);
         for line in BufReader::new(stderr).lines() {
             let Ok(line) = line else { return };
@@ -626,7 +636,7 @@ fn follow(stderr: impl std::io::Read + Send + 'static, mut log: std::fs::File) -
             }
         }
     });
-    ready_rx
+    (ready_rx, copying_rx)
 }
 
 #[cfg(test)]
