@@ -19,28 +19,33 @@ impl CorruptionChecker {
     /// Raises an alarm for each of these members. Alarms are replicated, and stop all writes.
     pub(super) async fn raise_alarms(&self, members: &[MemberId]) {
         for member in members {
-            let alarm = AlarmMember {
-                member_id: member.0,
-                alarm: AlarmType::Corrupt as i32,
-            };
-            if self.engine.cluster.load().alarms.contains(&alarm) {
-                continue;
-            }
-            let request = Request::Alarm(AlarmRequest {
-                action: AlarmAction::Activate as i32,
-                member_id: alarm.member_id,
-                alarm: alarm.alarm,
-            });
-            match self
-                .engine
-                .propose_as_member(request, &self.completions, None)
-                .await
-            {
-                Ok(_) => tracing::warn!(alarm = "CORRUPT", "member-id" = %member, "alarm raised"),
-                // The next comparison tries again.
-                Err(error) => tracing::warn!(%error, "failed to raise alarm"),
-            }
+            self.raise_alarm(*member).await;
         }
+    }
+
+    /// Returns whether the alarm is raised now. If not, the next comparison tries again.
+    pub(super) async fn raise_alarm(&self, member: MemberId) -> bool {
+        let alarm = AlarmMember {
+            member_id: member.0,
+            alarm: AlarmType::Corrupt as i32,
+        };
+        if self.engine.cluster.load().alarms.contains(&alarm) {
+            return true;
+        }
+        let request = Request::Alarm(AlarmRequest {
+            action: AlarmAction::Activate as i32,
+            member_id: alarm.member_id,
+            alarm: alarm.alarm,
+        });
+        let raised = self
+            .engine
+            .propose_as_member(request, &self.completions, None)
+            .await;
+        match &raised {
+            Ok(_) => tracing::warn!(alarm = "CORRUPT", "member-id" = %member, "alarm raised"),
+            Err(error) => tracing::warn!(%error, "failed to raise alarm"),
+        }
+        raised.is_ok()
     }
 
     /// Tells members that a majority has another hash of a state. This member comes last, because

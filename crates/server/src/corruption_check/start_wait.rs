@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Time for which a member that restarts asks again if no other one answers.
+/// Time for which a member asks again if no other one has a summary for it.
 const UNANSWERED_MAX: Duration = Duration::from_secs(5);
 
 /// Time for which members without a summary may still decide a difference. An alarm stays until a
@@ -13,12 +13,14 @@ pub(super) const UNDECIDED_MAX: Duration = Duration::from_secs(30);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Evidence {
     /// No other member has answered, and there are other voters.
-    None,
-    /// Some members have answered, and this one is right as far as they know.
+    NoAnswer,
+    /// Those that have answered have passed the entry without a summary.
+    NoSummary,
+    /// This member is right among those that have answered, which are no majority.
     Partial,
-    /// Members differ, and those that have not answered may decide which are right.
+    /// Members differ, and no alarm says so yet.
     Disputed,
-    /// Further answers cannot change the result.
+    /// This member is right, or an alarm has stopped all writes.
     Complete,
 }
 
@@ -27,38 +29,43 @@ pub(super) enum Evidence {
 pub(super) struct StartWait {
     /// A member that is new to the data never serves without an answer.
     is_new: bool,
-    began: Duration,
-    disputed_since: Option<Duration>,
+    was_disputed: bool,
+    /// The last time at which the member could not have served, however long it had waited.
+    held_at: Duration,
 }
 
 impl StartWait {
     pub(super) fn new(is_new: bool, now: Duration) -> StartWait {
         StartWait {
             is_new,
-            began: now,
-            disputed_since: None,
+            was_disputed: false,
+            held_at: now,
         }
     }
 
     /// Whether the member need not ask again.
     pub(super) fn ends_with(&mut self, evidence: Evidence, now: Duration) -> bool {
-        if evidence == Evidence::Disputed {
-            self.disputed_since.get_or_insert(now);
+        self.was_disputed |= evidence == Evidence::Disputed;
+        let is_held = evidence == Evidence::Disputed
+            || (evidence == Evidence::NoAnswer && (self.is_new || self.was_disputed));
+        if is_held {
+            self.held_at = now;
+            return false;
         }
-        // A dispute does not end because the other side fails to answer once.
-        let is_disputed = self
-            .disputed_since
-            .is_some_and(|since| now < since + UNDECIDED_MAX);
-        match evidence {
-            Evidence::Complete => true,
-            Evidence::Partial | Evidence::Disputed => !is_disputed,
-            Evidence::None => !is_disputed && !self.is_new && now >= self.began + UNANSWERED_MAX,
-        }
+        let patience = match evidence {
+            Evidence::Complete => Duration::ZERO,
+            // The member that differs may be restarting.
+            _ if self.was_disputed => UNDECIDED_MAX,
+            Evidence::Partial => Duration::ZERO,
+            _ => UNANSWERED_MAX,
+        };
+        now >= self.held_at + patience
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::Evidence::{Complete, Disputed, NoAnswer, NoSummary, Partial};
     use super::*;
 
     /// The second at which the wait ends, if the last evidence repeats for a minute.
@@ -71,23 +78,28 @@ mod tests {
     }
 
     #[test]
-    fn one_answer_without_a_difference_is_enough() {
-        assert_eq!(end(true, &[Evidence::Partial]), Some(0));
-        assert_eq!(end(false, &[Evidence::None, Evidence::Partial]), Some(1));
+    fn one_summary_without_a_difference_is_enough() {
+        assert_eq!(end(true, &[Partial]), Some(0));
+        assert_eq!(end(false, &[NoAnswer, NoSummary, Partial]), Some(2));
     }
 
     #[test]
     fn only_a_member_that_restarts_serves_without_an_answer() {
-        assert_eq!(end(false, &[Evidence::None]), Some(5));
-        assert_eq!(end(true, &[Evidence::None]), None);
+        assert_eq!(end(false, &[NoAnswer]), Some(5));
+        assert_eq!(end(true, &[NoAnswer]), None);
+        assert_eq!(end(true, &[NoSummary]), Some(5));
     }
 
     #[test]
-    fn a_dispute_waits_for_the_other_members() {
-        for later in [Evidence::None, Evidence::Partial, Evidence::Disputed] {
-            assert_eq!(end(false, &[Evidence::Disputed, later]), Some(30));
-        }
-        let decided = [Evidence::Disputed, Evidence::Complete];
-        assert_eq!(end(false, &decided), Some(1));
+    fn a_dispute_lasts_until_a_decision_or_an_alarm() {
+        assert_eq!(end(false, &[Disputed]), None);
+        assert_eq!(end(false, &[Disputed, NoAnswer]), None);
+        assert_eq!(end(false, &[Disputed, NoSummary, Disputed]), None);
+        assert_eq!(end(false, &[Disputed, Complete]), Some(1));
+    }
+
+    #[test]
+    fn a_member_that_differs_and_stays_away_delays_a_start_only() {
+        assert_eq!(end(false, &[Disputed, NoAnswer, Partial]), Some(31));
     }
 }

@@ -74,17 +74,22 @@ impl Round {
         self.agreeing().count() + 1 > self.members_count / 2
     }
 
-    /// The only voter `is_alone`.
-    fn evidence(&self, is_alone: bool) -> Evidence {
-        let is_right = self.verdict() == SummaryVerdict::Right;
-        if self.has_all_summaries() || (is_right && self.agrees_with_majority()) {
+    /// What this means for a member that starts. The only voter `is_alone`.
+    fn evidence(&self, is_alone: bool, has_alarm: bool) -> Evidence {
+        if self.verdict() != SummaryVerdict::Right {
+            return match has_alarm {
+                true => Evidence::Complete,
+                false => Evidence::Disputed,
+            };
+        }
+        if self.has_all_summaries() || self.agrees_with_majority() {
             Evidence::Complete
-        } else if !is_right {
-            Evidence::Disputed
-        } else if self.answers_count > 0 || is_alone {
+        } else if is_alone || !self.others.is_empty() || !self.older.is_empty() {
             Evidence::Partial
+        } else if self.answers_count > 0 {
+            Evidence::NoSummary
         } else {
-            Evidence::None
+            Evidence::NoAnswer
         }
     }
 
@@ -109,6 +114,8 @@ pub(crate) struct SummaryComparison {
     checker: Arc<CorruptionChecker>,
     /// The entry up to which there is nothing more to ask.
     completed: LogIndex,
+    /// The latest entry for whose difference an alarm was raised.
+    alarmed: LogIndex,
     /// The latest entry at which a difference was undecided, and since when.
     undecided: Option<(LogIndex, Duration)>,
 }
@@ -118,6 +125,7 @@ impl SummaryComparison {
         SummaryComparison {
             checker,
             completed: LogIndex::ZERO,
+            alarmed: LogIndex::ZERO,
             undecided: None,
         }
     }
@@ -161,7 +169,8 @@ impl SummaryComparison {
                 }
                 let mut voters = members.values().filter(|member| !member.is_learner);
                 let is_alone = voters.all(|voter| voter.id == round.own.member.0);
-                if wait.ends_with(round.evidence(is_alone), clock.now()) && ahead.is_empty() {
+                let evidence = round.evidence(is_alone, self.alarmed >= round.index);
+                if wait.ends_with(evidence, clock.now()) && ahead.is_empty() {
                     return;
                 }
             }
@@ -225,9 +234,9 @@ impl SummaryComparison {
             }
         };
         let is_final = round.has_all_summaries() || now >= since + UNDECIDED_MAX;
-        if is_final && self.completed < round.index {
-            self.completed = round.index;
-            self.checker.raise_alarms(&[MemberId::NONE]).await;
+        if is_final && self.alarmed < round.index && self.checker.raise_alarm(MemberId::NONE).await
+        {
+            (self.completed, self.alarmed) = (round.index, round.index);
         }
     }
 }
