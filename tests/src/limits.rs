@@ -4,7 +4,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{
     AlarmMember, AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, DeleteRangeRequest,
@@ -79,40 +79,16 @@ pub fn silent_monitoring(ferrod: &Path) -> Result<()> {
 /// When the member still refuses.
 pub fn old_versions(ferrod: &Path) -> Result<()> {
     const VALUE_BYTES: usize = 500_000;
-    const ENOUGH: usize = 100;
-    let dir = tempfile::tempdir()?;
-    let setup = Setup::new(ferrod, dir.path())?.flag("--quota-backend-bytes=8000000");
-    let member = setup.start()?;
-    block_on(async {
-        let client = Client::connect(&setup.endpoint()).await?;
-        let mut revision = 0;
-        for number in 0.. {
-            match put(&client, VALUE_BYTES).await {
-                Ok(now) => revision = now,
-                Err(_) => break,
-            }
-            ensure!(number < ENOUGH, "the quota does not hold");
-        }
-        let request = CompactionRequest {
-            revision,
-            physical: true,
-        };
-        let compacted = client.kv().compact(request).await?.into_inner();
-        let request = AlarmRequest {
-            action: AlarmAction::Deactivate as i32,
-            member_id: compacted.header.context("a header")?.member_id,
-            alarm: AlarmType::Nospace as i32,
-        };
-        client.maintenance().alarm(request).await?;
+    with_quota(ferrod, 8_000_000, async |client| {
+        compact(client, fill(client, VALUE_BYTES).await?).await?;
+        disarm(client).await?;
         for _ in 0..5 {
-            put(&client, VALUE_BYTES)
+            put(client, VALUE_BYTES)
                 .await
                 .context("after a compaction")?;
         }
         Ok(())
-    })?;
-    member.stop()?;
-    Ok(())
+    })
 }
 
 /// A quota of 13 pages, which tests of etcd and of its users set. An empty store takes less. When
@@ -121,56 +97,30 @@ pub fn old_versions(ferrod: &Path) -> Result<()> {
 /// # Errors
 /// When there is no room, or the reported sizes contradict that.
 pub fn smallest_quota(ferrod: &Path) -> Result<()> {
-    const QUOTA_BYTES: i64 = 13 * 4096;
-    const ENOUGH: usize = 100;
-    let dir = tempfile::tempdir()?;
-    let setup = Setup::new(ferrod, dir.path())?;
-    let setup = setup.flag(format!("--quota-backend-bytes={QUOTA_BYTES}"));
-    let member = setup.start()?;
-    block_on(async {
-        let client = Client::connect(&setup.endpoint()).await?;
+    const QUOTA_BYTES: usize = 13 * 4096;
+    with_quota(ferrod, QUOTA_BYTES, async |client| {
         let has_room = async |when: &str| {
             let status = client.maintenance().status(StatusRequest {}).await?;
             let status = status.into_inner();
             let (size, used) = (status.db_size, status.db_size_in_use);
             ensure!(
-                used <= size && size < QUOTA_BYTES,
+                used <= size && size < QUOTA_BYTES as i64,
                 "{when} it reports {size} bytes, {used} of them in use"
             );
             Ok(())
         };
         has_room("at first").await?;
-        put(&client, 64).await?;
-        let mut revision = 0;
-        for number in 0.. {
-            match put(&client, 4096).await {
-                Ok(now) => revision = now,
-                Err(error) => {
-                    ensure_no_space(&error)?;
-                    break;
-                }
-            }
-            ensure!(number < ENOUGH, "the quota does not hold");
-        }
-        ensure!(revision > 0, "there is no room for a single value");
-        let raised = alarms(&client).await?;
-        ensure!(raised.len() == 1, "{raised:?} are raised");
-        let request = CompactionRequest {
-            revision,
-            physical: true,
-        };
-        client.kv().compact(request).await?;
+        put(client, 64).await?;
+        compact(client, fill(client, 4096).await?).await?;
         client
             .maintenance()
             .defragment(DefragmentRequest {})
             .await?;
         has_room("after a defragmentation").await?;
-        disarm(&client).await?;
-        put(&client, 64).await.context("after a compaction")?;
+        disarm(client).await?;
+        put(client, 64).await.context("after a compaction")?;
         has_room("at the end").await
-    })?;
-    member.stop()?;
-    Ok(())
+    })
 }
 
 /// Puts that arrive together all pass the first check of the quota, and some exceed it only when
@@ -181,43 +131,64 @@ pub fn smallest_quota(ferrod: &Path) -> Result<()> {
 pub fn refusals_follow_their_alarm(ferrod: &Path) -> Result<()> {
     const QUOTA_BYTES: usize = 512 << 10;
     const ROUNDS: u64 = 40;
-    let dir = tempfile::tempdir()?;
-    let setup = Setup::new(ferrod, dir.path())?;
-    let setup = setup.flag(format!("--quota-backend-bytes={QUOTA_BYTES}"));
-    let member = setup.start()?;
-    block_on(async {
-        let client = Client::connect(&setup.endpoint()).await?;
+    with_quota(ferrod, QUOTA_BYTES, async |client| {
         let is_refused = async |delay: Duration| {
             tokio::time::sleep(delay).await;
-            let Err(error) = put(&client, QUOTA_BYTES / 2).await else {
+            let Err(error) = put(client, QUOTA_BYTES / 2).await else {
                 return Ok(false);
             };
-            ensure_no_space(&error)?;
-            let raised = alarms(&client).await?;
-            ensure!(!raised.is_empty(), "a put is refused without an alarm");
-            Ok(true)
+            ensure_refusal(client, &error).await.map(|()| true)
         };
         for round in 0..ROUNDS {
             let delay = Duration::from_millis(round % 4);
             tokio::try_join!(is_refused(Duration::ZERO), is_refused(delay))?;
             ensure!(is_refused(Duration::ZERO).await?, "the quota does not hold");
-            let request = CompactionRequest {
-                revision: delete(&client).await?,
-                physical: true,
-            };
-            client.kv().compact(request).await?;
-            disarm(&client).await?;
+            compact(client, delete(client).await?).await?;
+            disarm(client).await?;
         }
         Ok(())
-    })?;
-    member.kill()
+    })
 }
 
-fn ensure_no_space(error: &anyhow::Error) -> Result<()> {
+/// Runs a test with the client of a single member.
+fn with_quota(
+    ferrod: &Path,
+    bytes: usize,
+    test: impl AsyncFnOnce(&Client) -> Result<()>,
+) -> Result<()> {
+    let dir = tempfile::tempdir()?;
+    let setup = Setup::new(ferrod, dir.path())?.flag(format!("--quota-backend-bytes={bytes}"));
+    let member = setup.start()?;
+    block_on(async { test(&Client::connect(&setup.endpoint()).await?).await })?;
+    member.stop()?;
+    Ok(())
+}
+
+/// Puts values until one is refused, and returns the revision of the last one before.
+async fn fill(client: &Client, value_bytes: usize) -> Result<i64> {
+    const ENOUGH: usize = 100;
+    let first = put(client, value_bytes).await;
+    let mut revision = first.context("there is no room for a single value")?;
+    for _ in 0..ENOUGH {
+        match put(client, value_bytes).await {
+            Ok(now) => revision = now,
+            Err(error) => return ensure_refusal(client, &error).await.map(|()| revision),
+        }
+    }
+    bail!("the quota does not hold")
+}
+
+/// Checks that a put has failed for the quota, and that its alarm is raised.
+async fn ensure_refusal(client: &Client, error: &anyhow::Error) -> Result<()> {
     let text = format!("{error:#}");
     ensure!(
         text.contains(ApiError::NoSpace.text()),
         "a put fails: {text}"
+    );
+    let raised = alarms(client).await?;
+    ensure!(
+        matches!(raised[..], [only] if only.alarm() == AlarmType::Nospace),
+        "a put is refused, and {raised:?} are raised"
     );
     Ok(())
 }
@@ -254,4 +225,13 @@ async fn delete(client: &Client) -> Result<i64> {
     };
     let deleted = client.kv().delete_range(request).await?.into_inner();
     Ok(deleted.header.context("a header")?.revision)
+}
+
+async fn compact(client: &Client, revision: i64) -> Result<()> {
+    let request = CompactionRequest {
+        revision,
+        physical: true,
+    };
+    client.kv().compact(request).await?;
+    Ok(())
 }
