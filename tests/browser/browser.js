@@ -165,9 +165,13 @@ const tests = {
     const page = await open(browser);
     await view(page, '#key/%2Fconfig%2Fdatabase%2Furl');
     await page.getByText('postgres://db-2.example/shop').waitFor();
+    await page.getByRole('link', { name: 'url', exact: true }).waitFor();
+    // This change comes after the list was read, and before the watch exists.
+    await put('/config/database/user', 'shop');
     await page.getByText('Follow changes').click();
     await put('/config/database/url', 'postgres://db-3.example/shop');
     await page.getByText('postgres://db-3.example/shop').waitFor();
+    await page.getByRole('log').getByRole('link', { name: '/config/database/user' }).waitFor();
     await page.getByRole('log').getByRole('link', { name: '/config/database/url' }).waitFor();
     await page.getByRole('button', { name: 'History' }).click();
     await page.getByText('- postgres://db-1.example/shop').waitFor();

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { watch } from '../../crates/dashboard/page/api.js';
 import * as bytes from '../../crates/dashboard/page/bytes.js';
 import { Cluster } from '../../crates/dashboard/page/cluster.js';
 import { difference, hunks } from '../../crates/dashboard/page/difference.js';
@@ -156,4 +157,20 @@ test('latencies are merged over slots', () => {
   assert.equal(total, 100);
   assert.ok(p50 > 100 && p50 <= 500 && p99 <= 500 && max === 500);
   assert.equal(cluster().points({ name: 'replicate b' }).length, 1);
+});
+
+test('a watch whose connection breaks continues behind its last event', async (t) => {
+  const header = { revision: '9' };
+  const event = (revision) => ({ header, events: [{ kv: { mod_revision: String(revision) } }] });
+  const connections = [[{ header, created: true }, event(5)], [{ header, canceled: true, compact_revision: '7' }], [event(7)]];
+  const starts = [];
+  globalThis.sessionStorage = { getItem: () => null };
+  t.mock.method(globalThis, 'fetch', async (_url, { body }) => {
+    starts.push(JSON.parse(body).create_request.start_revision);
+    return new Response(connections.shift().map((result) => `${JSON.stringify({ result })}\n`).join(''));
+  });
+  const events = watch({}, new AbortController().signal, 5);
+  await events.next();
+  await events.next();
+  assert.deepEqual(starts, ['5', '6', '7']);
 });

@@ -84,21 +84,23 @@ export async function* stream(method, request, signal) {
   }
 }
 
-/** The events of a range from now on, or from a revision. Continues after broken connections, until `signal` ends it. */
-export async function* watch(range, signal, revision = 0) {
+/** The events of a range from a revision on. Continues after broken connections, until `signal` ends it. */
+export async function* watch(range, signal, revision) {
   let next = revision;
   while (!signal.aborted) {
     try {
-      const request = { create_request: { ...range, start_revision: String(next), prev_kv: true } };
+      const request = { create_request: { ...range, start_revision: String(next) } };
       for await (const response of stream('watch', request, signal)) {
         if (response.canceled) {
           // The missed changes are forgotten already.
           if (!response.compact_revision) throw new CallError(response.cancel_reason ?? 'The watch was canceled.');
-          next = Number(response.compact_revision) + 1;
+          next = Number(response.compact_revision);
           break;
         }
-        next = Number(response.header.revision) + 1;
-        if (response.events) yield response.events;
+        if (!response.events) continue;
+        // The revision of the header may be ahead of events that are still to come.
+        next = Number(response.events.at(-1).kv.mod_revision) + 1;
+        yield response.events;
       }
     } catch (error) {
       if (signal.aborted) return;

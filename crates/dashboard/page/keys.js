@@ -101,7 +101,12 @@ async function showList({ list, prefix, may, choose, attempt, signal }) {
   const parent = parentOf(prefix);
   // Who may not read everything begins with what is allowed.
   if (prefix === '' && !may.isRoot) return showAllowed(list, may);
-  const range = (request) => call('kv/range', request, signal);
+  const { promise: listedAt, resolve: listed } = Promise.withResolvers();
+  const range = async (request) => {
+    const answer = await call('kv/range', request, signal);
+    listed(Number(answer.header.revision));
+    return answer;
+  };
   const entries = level(range, prefix);
   const rows = h('ul', { class: 'entries' });
   const total = h('p', { class: 'hint', role: 'status' });
@@ -137,7 +142,7 @@ async function showList({ list, prefix, may, choose, attempt, signal }) {
   };
   const next = button('Show more', () => attempt(more));
 
-  list.replaceChildren(path(parent), total, follow(prefix, attempt, signal), rows);
+  list.replaceChildren(path(parent), total, follow({ prefix, listedAt, attempt, signal }), rows);
   await more();
 }
 
@@ -151,11 +156,13 @@ function showAllowed(list, may) {
   list.replaceChildren(h('p', {}, allowed.length ? 'You may read these keys:' : 'You may not read any keys.'), h('ul', { class: 'entries' }, allowed));
 }
 
-/** A list of changes that grows while it is open. */
-function follow(prefix, attempt, signal) {
+/** The changes after the revision `listedAt`, at which the keys were listed. The list grows while it is open. */
+function follow({ prefix, listedAt, attempt, signal }) {
   const events = h('ul', { class: 'events' });
   let ends;
+  let shown;
   const add = ({ type = 'PUT', kv }) => {
+    shown = Number(kv.mod_revision);
     const key = fromBase64(kv.key);
     const what = type === 'DELETE' ? 'deleted' : kv.version === '1' ? 'created' : 'changed';
     events.prepend(h('li', {}, h('a', { href: link('key', key) }, showKey(key)), ` ${what} at revision ${kv.mod_revision}`));
@@ -165,8 +172,10 @@ function follow(prefix, attempt, signal) {
     ends?.abort();
     if (!target.open) return;
     ends = new AbortController();
+    const closed = AbortSignal.any([signal, ends.signal]);
     await attempt(async () => {
-      for await (const some of watch(prefixRange(prefix), AbortSignal.any([signal, ends.signal]))) some.forEach(add);
+      const after = shown ?? (await listedAt);
+      for await (const some of watch(prefixRange(prefix), closed, after + 1)) some.slice(-EVENTS).forEach(add);
     });
   };
   return h('details', { ontoggle: toggled }, h('summary', {}, 'Follow changes'), h('div', { role: 'log', 'aria-label': 'Changes' }, events));
