@@ -1,0 +1,116 @@
+# shellcheck shell=bash
+# Runs the commands of a page of the manual exactly as they are printed.
+#
+# `NAME.sh` tests `docs/NAME.md`. It sources this file, and then calls `block` for each block of
+# commands on the page, with its own preparations and checks in between. It fails if a command
+# fails, or if a block is left over. `ferrod` and `ferroctl` must be in the search path.
+#
+# The script runs in namespaces of its own. It has the addresses 127.0.0.0/8 and 10.0.0.1 to
+# 10.0.0.9 with all their ports, and no others. What it writes to /etc, /var and /usr/local is
+# thrown away, and its processes end with it.
+
+set -euo pipefail
+
+if [[ -z ${SCRATCH:-} ]]; then
+  SCRATCH=$(mktemp -d)
+  trap 'rm -rf "$SCRATCH"' EXIT
+  SCRATCH=$SCRATCH unshare --user --map-root-user --net --mount --pid --mount-proc --kill-child \
+    bash "$(realpath "$0")"
+  exit
+fi
+
+REPOSITORY=$(realpath "$(dirname "$0")/../..")
+PAGE=$REPOSITORY/docs/$(basename "$0" .sh).md
+[[ $(basename "$0") != readme.sh ]] || PAGE=$REPOSITORY/README.md
+
+fail() {
+  echo "${PAGE#"$REPOSITORY"/}: $*" >&2
+  exit 1
+}
+
+# Prints the file of the one block that contains a text.
+find_block() {
+  local found
+  found=$(grep -rlF -- "$1" "$SCRATCH/blocks") || fail "no block contains: $1"
+  [[ -f $found ]] || fail "several blocks contain: $1"
+  touch "$SCRATCH/used/$(basename "$found")"
+  echo "$found"
+}
+
+# block TEXT: runs the block that contains TEXT, in this shell. Call it as a plain command, also
+# with `&` or `>FILE`: inside of `if`, `||` or `$(...)`, the shell would ignore failed commands.
+block() {
+  local file
+  file=$(find_block "$1")
+  # shellcheck source=/dev/null
+  source "$file"
+}
+
+# elsewhere TEXT WHERE: the block is run by another test, or the page says that it was never run.
+elsewhere() {
+  find_block "$1" >/dev/null
+  echo "not run here: $1 ($2)"
+}
+
+# prints TEXT COMMAND...: the command succeeds, and its output contains TEXT.
+prints() {
+  local output
+  output=$("${@:2}" 2>&1) || fail "${*:2} failed: $output"
+  [[ $output == *"$1"* ]] || fail "${*:2} does not print $1: $output"
+}
+
+# refuses TEXT COMMAND...: the command fails, and its output contains TEXT.
+refuses() {
+  local output
+  if output=$("${@:2}" 2>&1); then fail "${*:2} succeeds: $output"; fi
+  [[ $output == *"$1"* ]] || fail "${*:2} does not print $1: $output"
+}
+
+# await COMMAND...: waits up to a minute for a state that the command observes, such as a member
+# that listens.
+await() {
+  local deadline=$((SECONDS + 60))
+  until "$@" >"$SCRATCH/awaited" 2>&1; do
+    ((SECONDS < deadline)) || fail "$* still fails: $(<"$SCRATCH/awaited")"
+    sleep 0.1
+  done
+}
+
+# Ends all other processes of the namespace with SIGTERM, and waits for them.
+stop_all() {
+  kill -TERM -1 2>/dev/null || true
+  wait
+  while kill -0 -1 2>/dev/null; do sleep 0.05; done
+}
+
+finish() {
+  local status=$? file
+  ((status == 0)) || exit "$status"
+  for file in "$SCRATCH"/blocks/*; do
+    [[ -e $SCRATCH/used/$(basename "$file") ]] || fail "no test runs: $(<"$file")"
+  done
+}
+
+# `stop_all` and the mounts below must never reach the machine.
+(($$ == 1)) || fail "unset SCRATCH: this is not a namespace of the test"
+
+ip link set lo up
+for host in {1..9}; do ip address add "10.0.0.$host/32" dev lo; done
+layers=$SCRATCH/layers
+mkdir "$layers"
+mount -t tmpfs tmpfs "$layers"
+# A folder that is in the upper layer belongs to us, even if we are not the machine's root.
+mkdir -p "$layers"/upper/{etc/default,var/{lib,log,backups},usr/local/bin}
+for folder in /etc /var /usr/local; do
+  mkdir -p "$layers/work$folder"
+  mount -t overlay overlay "$folder" \
+    -o "userxattr,lowerdir=$folder,upperdir=$layers/upper$folder,workdir=$layers/work$folder"
+done
+unset {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
+mkdir "$SCRATCH/blocks" "$SCRATCH/used" "$SCRATCH/home"
+export HOME=$SCRATCH/home
+cd "$HOME"
+awk -v folder="$SCRATCH/blocks" '
+  /^ *```/ { file = /```sh$/ ? folder "/" NR : ""; next }
+  file { print > file }' "$PAGE"
+trap finish EXIT
