@@ -35,12 +35,17 @@ const ARROWS: &[(&str, &[&str])] = &[
             "store", "watch",
         ],
     ),
-    ("recovery", &["env", "logging", "mvcc", "raftlog", "store"]),
+    (
+        "recovery",
+        &["env", "logging", "mvcc", "proto", "raftlog", "store"],
+    ),
+    ("requests", &["logging", "mvcc", "node", "proto"]),
+    ("framing", &["logging"]),
     (
         "peer",
         &[
             "config", "env", "gotext", "http", "logging", "metrics", "mvcc", "node", "proto",
-            "recovery", "snapshot", "srv", "store", "tls", "wal",
+            "recovery", "requests", "snapshot", "srv", "store", "tls", "wal",
         ],
     ),
     ("concurrency", &["proto"]),
@@ -49,8 +54,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "proxy",
         &[
-            "client", "config", "env", "gotext", "http", "logging", "metrics", "proto", "srv",
-            "tls",
+            "client", "config", "env", "framing", "gotext", "http", "logging", "metrics", "proto",
+            "srv", "tls",
         ],
     ),
     (
@@ -66,8 +71,51 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "engine",
+        &[
+            "auth", "config", "env", "gotext", "lease", "logging", "metrics", "mvcc", "node",
+            "proto", "recovery", "replica", "requests", "store",
+        ],
+    ),
+    (
+        "backup",
+        &[
+            "config", "engine", "env", "gotext", "logging", "metrics", "mvcc", "node", "proto",
+            "requests", "snapshot", "store",
+        ],
+    ),
+    (
+        "grpc",
+        &[
+            "auth",
+            "backup",
+            "concurrency",
+            "config",
+            "engine",
+            "env",
+            "framing",
+            "gotext",
+            "lease",
+            "logging",
+            "metrics",
+            "mvcc",
+            "node",
+            "proto",
+            "replica",
+            "requests",
+            "snapshot",
+            "store",
+            "watch",
+        ],
+    ),
+    (
         "server",
         &[
+            "backup",
+            "engine",
+            "framing",
+            "grpc",
+            "requests",
             "env",
             "proto",
             "gotext",
@@ -111,14 +159,27 @@ const FENCES: &[(&str, &[&str])] = &[
     ("protobuf", &["node"]),
     ("heed", &["mvcc"]),
     ("hickory-resolver", &["srv"]),
-    ("tonic", &["proto", "peer", "client", "proxy", "server"]),
-    ("hyper", &["http", "peer", "client", "proxy", "server"]),
+    (
+        "tonic",
+        &[
+            "proto", "requests", "framing", "peer", "client", "proxy", "backup", "grpc", "server",
+        ],
+    ),
+    (
+        "hyper",
+        &["http", "peer", "client", "proxy", "grpc", "server"],
+    ),
     (
         "tokio",
         &[
-            // `replica` and `recovery` use only its channels, which need no runtime.
+            // `env`, `replica` and `recovery` use only its channels, which need no runtime.
+            "env",
             "replica",
             "recovery",
+            "requests",
+            "engine",
+            "backup",
+            "grpc",
             "http",
             "peer",
             "client",
