@@ -26,6 +26,8 @@
 //! Feature `sim` adds the `sim` module: stepped and drifting clocks, a disk with separate volatile
 //! and durable images, a network that loses, repeats and delays.
 
+#[cfg(feature = "background")]
+pub mod background;
 mod clock;
 mod compat;
 mod disk;

@@ -18,11 +18,11 @@ use super::directory::{ActivityChange, Peer, PeerDirectory};
 use super::encryption::PeerDialer;
 use super::lane::Lane;
 use super::newcomer::Newcomer;
-use super::origin::Origin;
 use super::protocol::{PROTOCOL, PROTOCOL_MIN};
 use super::received_requests::ReceivedRequests;
 use super::snapshot_storage::SnapshotStorage;
 use crate::incarnation::{LocalIncarnation, PeerIncarnations};
+use ferrod_recovery::Origin;
 
 /// Limit of the size of an envelope. A single larger message is sent alone.
 pub const ENVELOPE_BYTES: usize = 1 << 20;

@@ -31,7 +31,6 @@
 //! # Ok::<(), ferrod_peer::WireError>(())
 //! ```
 
-pub mod background;
 pub mod fetch;
 pub mod waiting;
 
@@ -41,7 +40,6 @@ mod dial;
 mod directory;
 mod encryption;
 mod etcd;
-mod flush;
 mod heartbeats;
 mod inbox;
 mod incarnation;
@@ -52,7 +50,6 @@ mod link;
 mod link_error;
 mod member_address;
 mod newcomer;
-mod origin;
 mod outbox;
 mod pages;
 mod protocol;
@@ -60,7 +57,6 @@ mod received;
 mod received_requests;
 mod recognize;
 mod replies;
-mod request_error;
 mod requests;
 mod reverse;
 mod reverse_calls;
@@ -78,14 +74,14 @@ pub use context::{ENVELOPE_BYTES, PeerContext, Timeouts};
 pub use directory::{Peer, PeerDirectory};
 pub use encryption::{PeerDialer, PeerHandshakes};
 pub use etcd::SPEAKS_ETCD;
-pub use flush::flush_applied;
+pub use ferrod_env::background;
+pub use ferrod_recovery::{Origin, RestoredData};
+pub use ferrod_requests::{RequestError, RequestTimeouts, flush_applied};
 pub use heartbeats::Heartbeats;
 pub use incarnation::{LocalIncarnation, PeerIncarnations};
 pub use newcomer::{Newcomer, has_lived};
-pub use origin::{Origin, RestoredData};
 pub use received_requests::{RECEIVED_REQUESTS_MAX, ReceivedRequest, ReceivedRequests};
-pub use request_error::RequestError;
-pub use requests::{LeaderClient, RequestTimeouts};
+pub use requests::LeaderClient;
 pub use snapshot::{NewestState, SchedulerCommand, SchedulerCommands};
 pub use snapshot_storage::SnapshotStorage;
 pub use thread::PeerThread;

@@ -26,7 +26,7 @@ use tokio::sync::oneshot;
 use super::context::PeerContext;
 use super::etcd;
 use super::received_requests::ReceivedRequest;
-use crate::request_error::{NOT_PRIMARY, RequestError};
+use ferrod_requests::RequestError;
 
 const PROTOBUF: HeaderValue = HeaderValue::from_static("application/protobuf");
 const PROMOTE: &str = "/members/promote/";
@@ -193,7 +193,10 @@ async fn renew(context: &PeerContext, body: Bytes) -> Reply {
             // An expired lease counts as revoked.
             _ => text(StatusCode::NOT_FOUND, LEASE_NOT_FOUND),
         },
-        Ok(_) => text(StatusCode::BAD_REQUEST, NOT_PRIMARY),
+        Ok(_) => text(
+            StatusCode::BAD_REQUEST,
+            &RequestError::NotPrimary.to_string(),
+        ),
         Err(error) => text(StatusCode::BAD_REQUEST, error),
     }
 }
@@ -225,7 +228,10 @@ async fn time_to_live(context: &PeerContext, body: Bytes) -> Reply {
             text(StatusCode::NOT_FOUND, LEASE_NOT_FOUND)
         }
         // Only the leader knows the remaining time.
-        _ => text(StatusCode::INTERNAL_SERVER_ERROR, NOT_PRIMARY),
+        _ => text(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            &RequestError::NotPrimary.to_string(),
+        ),
     }
 }
 

@@ -5,7 +5,7 @@ use ferrod_proto::peer::{PeerResponse, peer_request};
 use http::HeaderValue;
 use tokio::sync::{mpsc, oneshot};
 
-use super::request_error::RequestError;
+use ferrod_requests::RequestError;
 
 /// Limit of received requests that wait for a response.
 pub const RECEIVED_REQUESTS_MAX: usize = 1024;

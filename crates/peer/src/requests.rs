@@ -23,7 +23,7 @@ use super::directory::PeerDirectory;
 use super::encryption::PeerDialer;
 use super::received::ReceivedBytes;
 use super::received_requests::ReceivedRequest;
-use crate::request_error::{RequestError, refused};
+use ferrod_requests::{Peers, PendingResponse, RequestError, RequestTimeouts, refused};
 
 /// Limit of the size of a response. The longest ones have the names of all keys of a lease.
 const RESPONSE_BYTES_MAX: usize = 1 << 30;
@@ -78,15 +78,6 @@ pub(crate) async fn respond_numbered(
         number,
         result: Some(result),
     }
-}
-
-/// Timeouts for each URL of a member.
-#[derive(Debug, Clone, Copy)]
-pub struct RequestTimeouts {
-    /// Timeout for connecting.
-    pub connect: Duration,
-    /// Timeout for the response, including the time to connect.
-    pub response: Duration,
 }
 
 impl PeerDialer {
@@ -283,5 +274,34 @@ impl LeaderClient {
     /// Drops the connection, so that the next request tries the next URL of the leader.
     pub fn disconnect(&self, leader: MemberId) {
         self.client.lock().take_if(|(to, _)| *to == leader);
+    }
+}
+
+impl Peers for LeaderClient {
+    fn active_since(&self, member: MemberId) -> Option<Duration> {
+        self.directory.get(member)?.active_since()
+    }
+
+    fn call(&self, to: MemberId, content: peer_request::Content) -> PendingResponse<'_> {
+        Box::pin(LeaderClient::call(self, to, content))
+    }
+
+    fn call_member<'a>(
+        &'a self,
+        to: MemberId,
+        urls: &'a [String],
+        content: peer_request::Content,
+        timeouts: RequestTimeouts,
+    ) -> PendingResponse<'a> {
+        Box::pin(LeaderClient::call_member(self, to, urls, content, timeouts))
+    }
+
+    fn disconnect(&self, member: MemberId) {
+        LeaderClient::disconnect(self, member);
+    }
+
+    fn with_own_connection(&self, timeout: Duration) -> Arc<dyn Peers> {
+        let (directory, dialer) = (self.directory.clone(), self.dialer.clone());
+        Arc::new(LeaderClient::new(self.cluster, directory, dialer, timeout))
     }
 }

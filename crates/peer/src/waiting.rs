@@ -108,8 +108,8 @@ mod tests {
 
     use super::*;
     use crate::encryption::PeerDialer;
-    use crate::request_error::RequestError;
     use ferrod_config::ids::ClusterId;
+    use ferrod_requests::RequestError;
     use ferrod_tls::sets::{Set, make};
     use ferrod_tls::{
         ClientCertificates, ClientOptions, ClientTls, Protocol, ServerOptions, ServerTls,

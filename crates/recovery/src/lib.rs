@@ -27,12 +27,14 @@
 pub mod level_file;
 
 mod marker;
+mod origin;
 mod recovery;
 mod replacement;
 mod state_file;
 pub mod unconfirmed;
 
 pub use marker::{RecoveryMarker, ReplacementPlan};
+pub use origin::{Origin, RestoredData};
 pub use recovery::RecoveryState;
 pub use replacement::ReplacementMarker;
 pub use state_file::{Contents, StateFile};

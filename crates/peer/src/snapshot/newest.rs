@@ -25,9 +25,9 @@ use super::scheduler::prepare;
 use super::send::{PIECE_BYTES, data};
 use crate::context::PeerContext;
 use crate::encryption::PeerDialer;
-use crate::request_error::RequestError;
 use crate::reverse_calls::SnapshotChunks;
 use crate::snapshot_storage::chunk_bytes_max;
+use ferrod_requests::RequestError;
 
 /// Limit of waiting for the other member, at each step. The sender begins with a flush.
 const SILENCE_MAX: Duration = Duration::from_secs(30);

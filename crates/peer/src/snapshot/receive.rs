@@ -20,12 +20,12 @@ use futures_util::Stream;
 use tokio::sync::mpsc;
 use tonic::{Status, Streaming};
 
-use crate::background;
 use crate::context::PeerContext;
 use crate::directory::Peer;
 use crate::protocol::HELLO_TIMEOUT;
 use crate::received::ReceivedBytes;
 use crate::snapshot_storage::{Announced, SnapshotId};
+use ferrod_env::background;
 
 /// Limit of pieces that wait for the disk.
 const PIECES_WAITING: usize = 8;

@@ -13,8 +13,8 @@ use tokio::sync::mpsc;
 use super::SchedulerCommand;
 use super::send::OutgoingSnapshot;
 use crate::context::PeerContext;
-use crate::flush::flush_applied;
 use crate::snapshot_storage::SnapshotStorage;
+use ferrod_requests::flush_applied;
 
 /// Limit of snapshots that are prepared or sent at the same time. Each one delays deletes, and
 /// loads the disk and the network.

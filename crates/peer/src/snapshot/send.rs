@@ -20,12 +20,12 @@ use tokio::sync::{mpsc, oneshot};
 use tonic::Status;
 
 use super::rate_limiter::{RateLimiter, WorkCounters};
-use crate::background;
 use crate::context::PeerContext;
 use crate::dial::{PeerChannel, dial};
 use crate::directory::Peer;
 use crate::link_error::LinkError;
 use crate::reverse_calls::PendingSnapshot;
+use ferrod_env::background;
 
 /// Limit of the rate for each processor while clients write, unless the log grows faster. Each MiB
 /// needs about 9 ms of processor time, of which 3.5 ms are for sending. If both members run on one

@@ -32,7 +32,7 @@ pub fn run<T: Send + 'static>(
 
 /// Lowers the priority of the calling thread.
 fn lower_priority() {
-    if let Err(error) = ferrod_env::process::lower_priority(NICENESS) {
+    if let Err(error) = crate::process::lower_priority(NICENESS) {
         tracing::debug!(%error, "failed to lower the priority of a thread");
     }
 }

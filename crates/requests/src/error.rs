@@ -6,7 +6,7 @@ use ferrod_proto::{ApiError, Code};
 use tonic::Status;
 
 /// etcd's text for [`RequestError::NotPrimary`].
-pub(crate) const NOT_PRIMARY: &str = "not a primary lessor";
+const NOT_PRIMARY: &str = "not a primary lessor";
 
 /// Why a request of a client or of another member failed. It is sent as a gRPC status.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
@@ -95,7 +95,7 @@ impl From<Status> for RequestError {
 }
 
 /// Converts a status for a connection in the other direction.
-pub(crate) fn refused(status: &Status) -> RequestRefused {
+pub fn refused(status: &Status) -> RequestRefused {
     RequestRefused {
         code: status.code().into(),
         message: status.message().to_owned(),

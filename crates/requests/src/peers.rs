@@ -1,0 +1,48 @@
+//! How a member sends requests to the others.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrod_node::MemberId;
+use ferrod_proto::peer::{PeerResponse, peer_request};
+
+use crate::error::RequestError;
+
+/// Timeouts for each URL of a member.
+#[derive(Debug, Clone, Copy)]
+pub struct RequestTimeouts {
+    /// Timeout for connecting.
+    pub connect: Duration,
+    /// Timeout for the response, including the time to connect.
+    pub response: Duration,
+}
+
+/// The response of another member, or its error, or that of the connection.
+pub type PendingResponse<'a> =
+    Pin<Box<dyn Future<Output = Result<PeerResponse, RequestError>> + Send + 'a>>;
+
+/// The other members of the cluster. Each peer protocol implements this.
+pub trait Peers: Send + Sync {
+    /// The time since which this member is connected to another one; `None` if it is not.
+    fn active_since(&self, member: MemberId) -> Option<Duration>;
+
+    /// Sends a request over a connection that is kept until a request goes to another member. This
+    /// suits requests to the leader.
+    fn call(&self, to: MemberId, content: peer_request::Content) -> PendingResponse<'_>;
+
+    /// Sends a single request, to one of these URLs after the other.
+    fn call_member<'a>(
+        &'a self,
+        to: MemberId,
+        urls: &'a [String],
+        content: peer_request::Content,
+        timeouts: RequestTimeouts,
+    ) -> PendingResponse<'a>;
+
+    /// Drops the kept connection, if it leads to this member.
+    fn disconnect(&self, member: MemberId);
+
+    /// The same members, with another kept connection and another timeout for [`Peers::call`].
+    fn with_own_connection(&self, timeout: Duration) -> Arc<dyn Peers>;
+}
