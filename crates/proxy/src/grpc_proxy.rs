@@ -11,7 +11,6 @@
 mod calls;
 mod connection;
 mod directory;
-mod encoding;
 mod interests;
 mod lease;
 mod limits;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use ferrod_framing::{Encoding, frame};
 use ferrod_metrics::{GrpcCode, Metrics, Rpc, RunningCall};
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue, Request, Response};
@@ -17,10 +18,9 @@ use tonic::body::Body;
 use tonic::{Code, Status};
 
 use super::Proxy;
-use super::encoding::Encoding;
 use super::lease::KeepAliveCall;
 use super::member_stream::StreamOpener;
-use super::messages::{ChangedMessages, Messages, framed};
+use super::messages::{ChangedMessages, Messages};
 use super::namespace::{RpcChanges, changes};
 use super::own_connections::CallerConnections;
 use super::streamed_call::{ClientMessages, respond};
@@ -152,7 +152,7 @@ impl Calls {
 
 /// The response of a call that the proxy answers itself.
 fn only_message(message: &impl Message) -> Result<Response<Body>, Status> {
-    let message = Full::new(framed(&message.encode_to_vec())?);
+    let message = Full::new(frame(&message.encode_to_vec())?);
     let mut trailers = HeaderMap::new();
     Status::ok("").add_header(&mut trailers)?;
     let body = message.with_trailers(async { Some(Ok(trailers)) });

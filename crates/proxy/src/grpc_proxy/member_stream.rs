@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ferrod_framing::{Encoding, frame};
 use ferrod_proto::ApiError;
 use futures_util::stream::unfold;
 use http::request::Parts;
@@ -17,8 +18,7 @@ use tokio::time::sleep;
 use tonic::body::Body;
 use tonic::{Code, Status};
 
-use super::encoding::Encoding;
-use super::messages::{Messages, Part, framed};
+use super::messages::{Messages, Part};
 use super::upstream::Upstream;
 
 /// Headers that do not decide what a member answers.
@@ -194,7 +194,7 @@ pub(super) struct MemberRequests(mpsc::UnboundedSender<Bytes>);
 impl MemberRequests {
     /// Sends a request. If the stream has ended, its next response says why.
     pub(super) fn send(&self, request: &impl Message) {
-        if let Ok(request) = framed(&request.encode_to_vec()) {
+        if let Ok(request) = frame(&request.encode_to_vec()) {
             let _ = self.0.send(request);
         }
     }

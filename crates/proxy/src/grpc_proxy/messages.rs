@@ -1,21 +1,18 @@
-//! The messages in the body of a call. Each has a prefix of 5 bytes: a flag for compression, and
-//! the length.
+//! The messages in the body of a call.
 
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
+use ferrod_framing::{Encoding, frame, take_frame};
 use http::HeaderMap;
 use http_body::{Body as _, Frame};
 use tonic::Status;
 use tonic::body::Body;
 
-use super::encoding::Encoding;
 use super::namespace::{Change, Namespace};
-
-const PREFIX_BYTES: usize = 5;
 
 /// The messages of a call, and the trailers after them.
 pub(super) enum Part {
@@ -60,7 +57,7 @@ impl Messages {
                     let cut_off = Status::internal("the last message is incomplete");
                     return Poll::Ready(Some(Err(cut_off)));
                 }
-                Some(frame) => match frame.into_data() {
+                Some(next) => match next.into_data() {
                     Ok(data) => self.received.extend_from_slice(&data),
                     Err(other) => {
                         let trailers = other.into_trailers().unwrap_or_default();
@@ -73,24 +70,9 @@ impl Messages {
 
     /// Takes the next message without its prefix and its compression.
     fn take(&mut self) -> Result<Option<Bytes>, Status> {
-        let Some((&[flag, a, b, c, d], _)) = self.received.split_first_chunk::<PREFIX_BYTES>()
-        else {
-            return Ok(None);
-        };
-        let len = u32::from_be_bytes([a, b, c, d]) as usize;
-        if len > self.bytes_max {
-            return Err(Status::resource_exhausted(format!(
-                "grpc: received message larger than max ({len} vs. {})",
-                self.bytes_max
-            )));
-        }
-        if self.received.len() < PREFIX_BYTES + len {
-            return Ok(None);
-        }
-        self.received.advance(PREFIX_BYTES);
-        let message = self.received.split_to(len).freeze();
-        let unpacked = self.encoding.unpack(flag, message, self.bytes_max);
-        unpacked.map(Some)
+        let framed = take_frame(&mut self.received, self.bytes_max)?;
+        let unpacked = framed.map(|framed| self.encoding.unpack(framed, self.bytes_max));
+        unpacked.transpose()
     }
 }
 
@@ -123,23 +105,6 @@ impl ChangedMessages {
     }
 }
 
-/// A message with its prefix.
-pub(super) fn framed(message: &[u8]) -> Result<Bytes, Status> {
-    let mut framed = prefix(message.len(), message.len())?;
-    framed.put_slice(message);
-    Ok(framed.freeze())
-}
-
-/// The prefix of a message of `len` bytes, with room for some of them.
-pub(super) fn prefix(len: usize, room: usize) -> Result<BytesMut, Status> {
-    let len = u32::try_from(len);
-    let len = len.map_err(|_| Status::resource_exhausted("the message is too long"))?;
-    let mut prefix = BytesMut::with_capacity(PREFIX_BYTES + room);
-    prefix.put_u8(0);
-    prefix.put_u32(len);
-    Ok(prefix)
-}
-
 impl http_body::Body for ChangedMessages {
     type Data = Bytes;
     type Error = Status;
@@ -154,7 +119,7 @@ impl http_body::Body for ChangedMessages {
             Some(Part::Trailers(trailers)) => Some(Ok(Frame::trailers(trailers))),
             Some(Part::Message(message)) => {
                 let changed = (this.change)(&this.namespace, message)?;
-                Some(framed(&changed).map(Frame::data))
+                Some(frame(&changed).map(Frame::data))
             }
         })
     }
@@ -191,28 +156,28 @@ mod tests {
     fn gzip(message: &[u8]) -> Vec<u8> {
         let mut packer = GzEncoder::new(Vec::new(), Compression::best());
         packer.write_all(message).unwrap();
-        let mut framed = framed(&packer.finish().unwrap()).unwrap().to_vec();
+        let mut framed = frame(&packer.finish().unwrap()).unwrap().to_vec();
         framed[0] = 1;
         framed
     }
 
     #[tokio::test]
     async fn each_message_is_changed() {
-        let sent = [framed(b"one").unwrap(), framed(b"").unwrap()].concat();
+        let sent = [frame(b"one").unwrap(), frame(b"").unwrap()].concat();
         let received = messages(&sent).collect().await.unwrap().to_bytes();
-        let expected = [framed(b"<one>").unwrap(), framed(b"<>").unwrap()].concat();
+        let expected = [frame(b"<one>").unwrap(), frame(b"<>").unwrap()].concat();
         assert_eq!(received, expected);
         let only = messages(&sent).only().await.unwrap();
-        assert_eq!(only, framed(b"<one>").unwrap());
+        assert_eq!(only, frame(b"<one>").unwrap());
     }
 
     #[tokio::test]
     async fn compressed_messages_are_unpacked_up_to_the_limit() {
-        let plain = framed(b"two").unwrap().to_vec();
+        let plain = frame(b"two").unwrap().to_vec();
         let sent = [gzip(b"one"), plain, gzip(&[b'x'; 100])].concat();
         let received = encoded(&sent, Encoding::Gzip).collect().await.unwrap();
         let long = format!("<{}>", "x".repeat(100));
-        let expected = ["<one>", "<two>", &long].map(|text| framed(text.as_bytes()).unwrap());
+        let expected = ["<one>", "<two>", &long].map(|text| frame(text.as_bytes()).unwrap());
         assert_eq!(received.to_bytes(), expected.concat());
 
         let too_long = encoded(&gzip(&[b'x'; 101]), Encoding::Gzip).only().await;
@@ -227,7 +192,7 @@ mod tests {
             let refused = messages(bytes).collect().await.err().unwrap();
             refused.code()
         };
-        let whole = framed(b"one").unwrap();
+        let whole = frame(b"one").unwrap();
         assert_eq!(refusal(&whole[..6]).await, tonic::Code::Internal);
         assert_eq!(refusal(b"\x01\0\0\0\0").await, tonic::Code::Internal);
         let long = refusal(b"\0\0\0\0\x65").await;

@@ -2,7 +2,8 @@
 
 use std::future::pending;
 
-use bytes::{BufMut, Bytes};
+use bytes::{BufMut, Bytes, BytesMut};
+use ferrod_framing::{MESSAGE_BYTES_MAX, PREFIX_BYTES, frame, prefix};
 use futures_util::stream::unfold;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Response};
@@ -12,7 +13,7 @@ use prost::Message;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::messages::{Messages, Part, framed, prefix};
+use super::messages::{Messages, Part};
 
 /// Shared messages of at least this size are sent as they are. Smaller ones are copied, which costs
 /// less than another frame.
@@ -58,7 +59,7 @@ pub(super) struct MessageOut {
 impl MessageOut {
     pub(super) fn new(message: &impl Message) -> Result<MessageOut, Status> {
         Ok(MessageOut {
-            head: framed(&message.encode_to_vec())?,
+            head: frame(&message.encode_to_vec())?,
             rest: Bytes::new(),
         })
     }
@@ -69,7 +70,8 @@ impl MessageOut {
         let own = own.encode_to_vec();
         let is_copied = shared.len() < SHARED_BYTES_MIN;
         let copied = if is_copied { shared.len() } else { 0 };
-        let mut head = prefix(own.len() + shared.len(), own.len() + copied)?;
+        let mut head = BytesMut::with_capacity(PREFIX_BYTES + own.len() + copied);
+        head.put_slice(&prefix(own.len() + shared.len(), MESSAGE_BYTES_MAX)?);
         head.put_slice(&own);
         head.put_slice(&shared[..copied]);
         Ok(MessageOut {
@@ -144,7 +146,7 @@ mod tests {
             };
             assert_eq!(message.decode::<WatchResponse>(), expected);
             let whole = [&message.head[..], &message.rest].concat();
-            assert_eq!(whole, framed(&whole[5..]).unwrap());
+            assert_eq!(whole, frame(&whole[5..]).unwrap());
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Both ends of a call, for tests: a test plays the clients and the member.
 
 use bytes::Bytes;
+use ferrod_framing::{Encoding, frame};
 use futures_util::stream::unfold;
 use http::{HeaderMap, Response};
 use http_body::Frame;
@@ -10,9 +11,8 @@ use tokio::sync::mpsc;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::encoding::Encoding;
 use super::member_stream::{ResponseFuture, StreamOpener};
-use super::messages::{Messages, Part, framed};
+use super::messages::{Messages, Part};
 use super::streamed_call::{ClientMessages, MessageOut, StreamedCall};
 
 const BYTES_MAX: usize = 64 << 20;
@@ -75,7 +75,7 @@ impl TestStream {
         // The proxy may have ended the call.
         let _ = self
             .responses
-            .send(framed(&message.encode_to_vec()).unwrap());
+            .send(frame(&message.encode_to_vec()).unwrap());
     }
 }
 
@@ -109,7 +109,7 @@ impl TestClient {
     }
 
     pub(super) fn send(&self, request: &impl Message) {
-        let request = framed(&request.encode_to_vec()).unwrap();
+        let request = frame(&request.encode_to_vec()).unwrap();
         self.requests.send(request).unwrap();
     }
 

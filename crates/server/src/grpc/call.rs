@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use ferrod_framing::Encoding;
 use ferrod_proto::ApiError;
 use http::{HeaderMap, HeaderValue};
 use tonic::Status;
 
-use super::messages::Encoding;
 use super::status;
 
 /// A shorter timeout is over before the headers are read.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ferrod_framing::PREFIX_BYTES;
 use ferrod_metrics::{GrpcCode, Rpc, RunningCall};
 use ferrod_proto::etcdserverpb::ResponseHeader;
 use http::HeaderMap;
@@ -13,7 +14,6 @@ use prost::Message;
 use prost::encoding::{WireType, decode_key, decode_varint};
 use tonic::{Code, Status};
 
-use super::reply::PREFIX_BYTES;
 use super::status;
 use crate::audit::{AuditLog, AuditedCall, CallResult};
 use crate::connection_limits::ConnectionLimits;
@@ -119,8 +119,8 @@ fn revision_in(message: &[u8]) -> Option<i64> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::reply::encode_frame;
     use super::*;
+    use ferrod_framing::encode_frame;
     use ferrod_proto::etcdserverpb::{MoveLeaderResponse, PutResponse};
 
     #[test]

@@ -1,17 +1,14 @@
 //! Compresses the responses of a call whose requests may be compressed, as Go's gRPC library does.
 
-use std::io::Write;
-
 use bytes::{Buf, Bytes, BytesMut};
-use flate2::Compression;
-use flate2::write::GzEncoder;
+use ferrod_framing::{GzipFrame, PREFIX_BYTES};
 use futures_util::stream;
 use http::{HeaderValue, Response};
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 
 use super::pieces::Pieces;
-use super::reply::{PREFIX_BYTES, ReplyBody};
+use super::reply::ReplyBody;
 
 /// So many bytes are compressed before other tasks run, which takes a few milliseconds.
 const TURN_BYTES: usize = 128 << 10;
@@ -54,29 +51,26 @@ impl Uncompressed {
         if left == 0 {
             return Some(Frame::data(prefix.freeze().into()));
         }
-        let mut encoder = GzEncoder::new(vec![1; PREFIX_BYTES], Compression::fast());
+        let mut encoder = GzipFrame::default();
         while left > 0 {
             let part = match self.take(left.min(TURN_BYTES)).await {
                 Ok(part) => part,
                 Err(end) => return end,
             };
-            encoder.write_all(&part).expect("a Vec takes any bytes");
+            encoder.push(&part);
             left -= part.len();
             if left > 0 {
                 tokio::task::yield_now().await;
             }
         }
-        let mut message = encoder.finish().expect("a Vec takes any bytes");
-        // A message has less than 2 GiB, and gzip adds little.
-        let len = (message.len() - PREFIX_BYTES) as u32;
-        message[1..PREFIX_BYTES].copy_from_slice(&len.to_be_bytes());
+        let message = encoder.finish();
         if let Some(unsent) = &self.rest.unsent {
             // What was saved counts as sent, or the client would seem to be slow.
             unsent.note_sent(whole.saturating_sub(message.len()));
         }
         Some(Frame::data(Pieces::part_of(
             self.rest.unsent.as_ref(),
-            message.into(),
+            message,
         )))
     }
 

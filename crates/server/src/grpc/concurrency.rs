@@ -100,7 +100,7 @@ pub(super) fn observe(calls: InnerCalls, request: &LeaderRequest) -> Response<Re
                 leader = observer.next() => leader?,
                 () = no_leader(&engine, check.as_mut()) => return Err(status::of(ApiError::NoLeader)),
             };
-            let leader = reply::encode_frame(&leader)?;
+            let leader = ferrod_framing::encode_frame(&leader)?;
             Ok(Some((leader.into(), (observer, check))))
         }
     });
@@ -209,7 +209,7 @@ impl InnerCalls {
     }
 
     async fn open_watch(&self, request: &WatchRequest) -> Result<ResponseMessages, Status> {
-        let requests = Box::pin(stream::iter([reply::encode_frame(request)?]));
+        let requests = Box::pin(stream::iter([ferrod_framing::encode_frame(request)?]));
         let client = InProcessClient::of_call(&self.outer_call);
         let opened = client.stream(Rpc::Watch, &self.headers, requests).await;
         opened.map_err(without_code)

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ferrod_auth::AuthInfo;
+use ferrod_framing::{Encoding, PREFIX_BYTES};
 use ferrod_logging::excerpt;
 use ferrod_metrics::Rpc;
 use ferrod_mvcc::{Reader, WorkLimit};
@@ -26,8 +27,8 @@ use super::call::{CallHeaders, CallOptions};
 use super::call_record::CallRecord;
 use super::concurrency::InnerCalls;
 use super::credentials::CallCredentials;
-use super::messages::{Encoding, Messages, undecodable};
-use super::reply::{self, PREFIX_BYTES, ReplyBody};
+use super::messages::{Messages, undecodable};
+use super::reply::{self, ReplyBody};
 use super::request_body::RequestBody;
 use super::{
     auth, cluster, compression, concurrency, downgrade, health, kv, lease, long_txn, maintenance,

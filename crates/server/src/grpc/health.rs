@@ -101,7 +101,7 @@ pub(super) fn watch(
                 false => ServingStatus::ServiceUnknown,
             };
             if last != Some(status) {
-                let message = reply::encode_frame(&response(status)).map(Into::into);
+                let message = ferrod_framing::encode_frame(&response(status)).map(Into::into);
                 return Some((message, (changes, Some(status))));
             }
             // The sender lives as long as the member.

@@ -9,6 +9,7 @@ use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, Bytes, BytesMut};
+use ferrod_framing::{PREFIX_BYTES, take_frame};
 use ferrod_metrics::Rpc;
 use http::{HeaderMap, Response};
 use http_body::Body;
@@ -17,7 +18,7 @@ use tokio::sync::OnceCell;
 use tonic::Status;
 
 use super::dispatch::{self, Call};
-use super::reply::{self, PREFIX_BYTES, ReplyBody};
+use super::reply::ReplyBody;
 use super::request_body::{FramedMessages, RequestBody};
 use crate::connection_limits::{ConnectionLimits, HeldPermits};
 use crate::engine::Engine;
@@ -84,7 +85,7 @@ impl InProcessClient {
         headers: &HeaderMap,
         request: &Q,
     ) -> Result<A, Status> {
-        let request = reply::encode_frame(request)?;
+        let request = ferrod_framing::encode_frame(request)?;
         let response = self.unary_encoded(rpc, headers, request).await?;
         A::decode(response).map_err(|error| Status::internal(error.to_string()))
     }
@@ -231,13 +232,9 @@ impl ResponseMessages {
     }
 
     fn take_message(&mut self) -> Option<Bytes> {
-        let (&[_, a, b, c, d], _) = self.received.split_first_chunk::<PREFIX_BYTES>()?;
-        let len = u32::from_be_bytes([a, b, c, d]) as usize;
-        if self.received.len() < PREFIX_BYTES + len {
-            return None;
-        }
-        self.received.advance(PREFIX_BYTES);
-        Some(self.received.split_to(len).freeze())
+        // Without a limit, nothing is refused.
+        let framed = take_frame(&mut self.received, usize::MAX).ok()??;
+        Some(framed.slice(PREFIX_BYTES..))
     }
 }
 
@@ -258,6 +255,7 @@ mod tests {
     use super::super::pieces::Pieces;
     use super::super::status;
     use super::*;
+    use crate::grpc::reply;
 
     #[tokio::test]
     async fn the_error_of_a_call_without_a_response_is_returned() {
@@ -273,8 +271,8 @@ mod tests {
             ..RangeRequest::default()
         };
         let mut both = Pieces::default();
-        both.push(reply::encode_frame(&request("a")).unwrap());
-        both.push(reply::encode_frame(&request("b")).unwrap());
+        both.push(ferrod_framing::encode_frame(&request("a")).unwrap());
+        both.push(ferrod_framing::encode_frame(&request("b")).unwrap());
         let ended = Err(status::of(ApiError::Stopped));
         let source = stream::iter([Ok(both), ended]);
         let response = reply::stream(source, std::future::pending());

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use ferrod_framing::PREFIX_BYTES;
 use ferrod_metrics::Operation;
 use ferrod_mvcc::{RangeResult, Reader, RowRef};
 use ferrod_peer::RequestError;
@@ -17,7 +18,7 @@ use tonic::Status;
 
 use super::dispatch::Call;
 use super::range_reply::RangeReply;
-use super::reply::{self, PREFIX_BYTES, ReplyBody};
+use super::reply::{self, ReplyBody};
 use super::slow_calls::ReadResponse;
 use super::status;
 use crate::engine::Engine;
@@ -141,7 +142,7 @@ pub(super) async fn txn(call: &Call, request: TxnRequest) -> Result<Response<Rep
     let read = call.look_up(move |reader| {
         let (mut answer, operations) = ferrod_store::read_txn(reader, &request)?;
         for_header.fill(&mut answer.header);
-        Ok((reply::encode_frame(&answer), operations))
+        Ok((ferrod_framing::encode_frame(&answer), operations))
     });
     let read = read.await?;
     let now = engine.clock.now();

@@ -218,7 +218,7 @@ impl KeepAliveStream {
 }
 
 fn encode(answer: Result<LeaseKeepAliveResponse, Status>) -> Result<Pieces, Status> {
-    reply::encode_frame(&answer?).map(Pieces::from)
+    ferrod_framing::encode_frame(&answer?).map(Pieces::from)
 }
 
 /// Renews a lease immediately, if this member is the leader and the only voter. Returns `None` if

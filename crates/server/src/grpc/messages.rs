@@ -9,57 +9,24 @@
 
 use std::fmt::Display;
 use std::future::poll_fn;
-use std::io::Read;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
+use ferrod_framing::{Encoding, PREFIX_BYTES, framed_len};
 use ferrod_metrics::MethodMetrics;
-use flate2::bufread::MultiGzDecoder;
 use http_body::Body;
 use prost::Message;
 use tonic::Status;
-use tonic::metadata::MetadataValue;
 
-use super::reply::PREFIX_BYTES;
 use super::request_body::RequestBody;
 use crate::connection_limits::ConnectionLimits;
 use crate::unfinished::{TooManyUnfinished, UnfinishedRequest};
 
 /// Limit of waiting for the end of a request whose message is complete.
 const END_PATIENCE: Duration = Duration::from_millis(100);
-
-/// The compression of messages. Messages without compression are always allowed.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Encoding {
-    #[default]
-    Identity,
-    Gzip,
-}
-
-impl Encoding {
-    /// Reads the value of the header `grpc-encoding`.
-    ///
-    /// # Errors
-    /// `Unimplemented` for an unknown compression.
-    pub(crate) fn from_header(value: &[u8]) -> Result<Encoding, Status> {
-        match value {
-            b"" | b"identity" => Ok(Encoding::Identity),
-            b"gzip" => Ok(Encoding::Gzip),
-            other => {
-                let name = ferrod_logging::excerpt(other);
-                let text =
-                    format!("grpc: Decompressor is not installed for grpc-encoding {name:?}");
-                let mut refused = Status::unimplemented(text);
-                let known = MetadataValue::from_static("identity,gzip");
-                refused.metadata_mut().insert("grpc-accept-encoding", known);
-                Err(refused)
-            }
-        }
-    }
-}
 
 /// Reads the messages of one call.
 pub(crate) struct Messages<B = RequestBody> {
@@ -226,13 +193,13 @@ impl<B: Body<Data = Bytes> + Unpin> Messages<B> {
     /// afterwards.
     fn take_framed(&mut self) -> Result<Option<Bytes>, Status> {
         if self.begun.is_empty()
-            && let Some(len) = self.framed_len(&self.data)?
+            && let Some(len) = framed_len(&self.data, self.bytes_max)?
             && len <= self.data.len()
         {
             return Ok(Some(self.data.split_to(len)));
         }
         loop {
-            let known = self.framed_len(&self.begun)?;
+            let known = framed_len(&self.begun, self.bytes_max)?;
             if known == Some(self.begun.len()) {
                 return Ok(Some(std::mem::take(&mut self.begun).freeze()));
             }
@@ -245,41 +212,14 @@ impl<B: Body<Data = Bytes> + Unpin> Messages<B> {
         }
     }
 
-    /// Returns the length of a message with its prefix, if the prefix is complete.
-    fn framed_len(&self, received: &[u8]) -> Result<Option<usize>, Status> {
-        let Some((&[_, a, b, c, d], _)) = received.split_first_chunk() else {
-            return Ok(None);
-        };
-        let (len, max) = (u32::from_be_bytes([a, b, c, d]) as usize, self.bytes_max);
-        if len > max {
-            let text = format!("grpc: received message larger than max ({len} vs. {max})");
-            return Err(Status::resource_exhausted(text));
-        }
-        Ok(Some(PREFIX_BYTES + len))
-    }
-
-    fn inflate(&self, packed: &[u8]) -> Result<Bytes, Status> {
-        let message = gunzip(packed, self.bytes_max)?;
+    fn unpack(&self, framed: Bytes) -> Result<Bytes, Status> {
+        let packed_bytes = framed.len() - PREFIX_BYTES;
+        let message = self.encoding.unpack(framed, self.bytes_max)?;
         let Some(limits) = &self.inflated_in else {
             return Ok(message);
         };
-        let counted = limits.count_inflated(message, packed.len());
+        let counted = limits.count_inflated(message, packed_bytes);
         counted.ok_or_else(|| Status::resource_exhausted("too many highly compressed requests"))
-    }
-
-    fn unpack(&self, mut framed: Bytes) -> Result<Bytes, Status> {
-        let format = framed[0];
-        framed.advance(PREFIX_BYTES);
-        match (format, self.encoding) {
-            (0, _) => Ok(framed),
-            (1, Encoding::Gzip) => self.inflate(&framed),
-            (1, Encoding::Identity) => Err(Status::internal(
-                "grpc: compressed flag set with identity or empty encoding",
-            )),
-            (other, _) => Err(Status::internal(format!(
-                "grpc: received unexpected payload format {other}"
-            ))),
-        }
     }
 }
 
@@ -294,24 +234,6 @@ fn canceled() -> Status {
 
 fn ended_early() -> Status {
     Status::internal("grpc: the call ended before its message")
-}
-
-/// Decompresses a message. Never needs memory for more than `bytes_max` bytes plus one.
-fn gunzip(packed: &[u8], bytes_max: usize) -> Result<Bytes, Status> {
-    let mut message = Vec::new();
-    let read = MultiGzDecoder::new(packed)
-        .take(bytes_max as u64 + 1)
-        .read_to_end(&mut message);
-    if let Err(error) = read {
-        let text = format!("grpc: failed to decompress the message: {error}");
-        return Err(Status::internal(text));
-    }
-    if message.len() > bytes_max {
-        let text =
-            format!("grpc: received message after decompression larger than max {bytes_max}");
-        return Err(Status::resource_exhausted(text));
-    }
-    Ok(message.into())
 }
 
 #[cfg(test)]

@@ -8,12 +8,11 @@
 use std::collections::VecDeque;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use ferrod_framing::{MESSAGE_BYTES_MAX, PREFIX_BYTES, prefix};
 use ferrod_proto::etcdserverpb::ResponseHeader;
 use prost::Message;
 use prost::encoding::{encode_varint, encoded_len_varint};
 use tonic::Status;
-
-use super::reply::{MESSAGE_BYTES_MAX, PREFIX_BYTES, prefix};
 
 /// Space for the prefix, and for field 1 with a header of up to four varints.
 const ROOM_BYTES: usize = PREFIX_BYTES + 2 + 4 * 11;

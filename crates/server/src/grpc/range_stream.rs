@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::{Bytes, BytesMut};
+use ferrod_framing::{MESSAGE_BYTES_MAX, PREFIX_BYTES};
 use ferrod_mvcc::{RangeQuery, RowRef, SortOrder, SortTarget};
 use ferrod_proto::etcdserverpb::RangeRequest;
 use ferrod_store::{authorize, validate};
@@ -20,7 +21,7 @@ use super::kv::note_range;
 use super::paced::paced;
 use super::pieces::Pieces;
 use super::range_reply::RangeReply;
-use super::reply::{self, MESSAGE_BYTES_MAX, PREFIX_BYTES, ReplyBody};
+use super::reply::{self, ReplyBody};
 use super::status;
 use crate::unsent::{Room, UnsentResponse};
 use crate::worker::Worker;
@@ -243,7 +244,7 @@ impl RangeRows {
 fn wrap(pieces: std::collections::VecDeque<Bytes>) -> Result<Bytes, Status> {
     let inner: usize = pieces.iter().map(Bytes::len).sum::<usize>() - PREFIX_BYTES;
     let field = 1 + encoded_len_varint(inner as u64) + inner;
-    let prefix = reply::prefix(field, MESSAGE_BYTES_MAX)?;
+    let prefix = ferrod_framing::prefix(field, MESSAGE_BYTES_MAX)?;
     let mut out = BytesMut::with_capacity(PREFIX_BYTES + field);
     out.extend_from_slice(&prefix);
     out.extend_from_slice(&[1 << 3 | 2]);

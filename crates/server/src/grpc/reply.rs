@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{Buf, Bytes};
+use ferrod_framing::{PREFIX_BYTES, encode_frame};
 use ferrod_proto::ApiError;
 use futures_util::Stream;
 use http::{HeaderMap, HeaderValue, Response, StatusCode};
@@ -21,13 +22,6 @@ use super::call_record::CallRecord;
 use super::pieces::Pieces;
 use super::status::{self, to_headers};
 use crate::unsent::UnsentResponse;
-
-/// Size of the prefix of a gRPC message: a compression flag and the length in big endian.
-pub(crate) const PREFIX_BYTES: usize = 5;
-/// Limit of the size of a sent message.
-///
-/// Source: etcd's limit, gRPC API.
-pub(crate) const MESSAGE_BYTES_MAX: usize = i32::MAX as usize;
 
 /// The messages of a server stream. After `None`, the stream ends successfully, and after an error
 /// with its status.
@@ -213,7 +207,7 @@ fn grpc_response(body: ReplyBody) -> Response<ReplyBody> {
 /// Responds with one message.
 ///
 /// # Errors
-/// As [`prefix`].
+/// As [`encode_frame`].
 pub(crate) fn message(message: &impl Message) -> Result<Response<ReplyBody>, Status> {
     encode_frame(message).map(framed_message)
 }
@@ -263,59 +257,4 @@ pub(crate) fn http_status(status: StatusCode) -> Response<ReplyBody> {
     let mut response = Response::new(ReplyBody::empty());
     *response.status_mut() = status;
     response
-}
-
-/// Encodes a message with its prefix.
-///
-/// # Errors
-/// As [`prefix`].
-pub(crate) fn encode_frame(message: &impl Message) -> Result<Bytes, Status> {
-    let len = message.encoded_len();
-    let prefix = prefix(len, MESSAGE_BYTES_MAX)?;
-    let mut out = BytesMut::with_capacity(PREFIX_BYTES + len);
-    out.put_slice(&prefix);
-    message
-        .encode(&mut out)
-        .expect("the buffer has room for the encoded length");
-    Ok(out.freeze())
-}
-
-/// Returns the prefix for a message of `len` bytes.
-///
-/// # Errors
-/// `ResourceExhausted` if it is longer than `bytes_max`.
-pub(crate) fn prefix(len: usize, bytes_max: usize) -> Result<[u8; PREFIX_BYTES], Status> {
-    match u32::try_from(len) {
-        Ok(announced) if len <= bytes_max => {
-            let [a, b, c, d] = announced.to_be_bytes();
-            Ok([0, a, b, c, d])
-        }
-        _ => Err(too_long(len, bytes_max)),
-    }
-}
-
-/// The error instead of a response that is too long.
-pub(crate) fn too_long(len: usize, bytes_max: usize) -> Status {
-    Status::resource_exhausted(format!(
-        "grpc: trying to send message larger than max ({len} vs. {bytes_max})"
-    ))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_answer_that_cannot_be_sent_is_refused() {
-        assert_eq!(prefix(258, MESSAGE_BYTES_MAX).unwrap(), [0, 0, 0, 1, 2]);
-        let longest = prefix(MESSAGE_BYTES_MAX, MESSAGE_BYTES_MAX).unwrap();
-        assert_eq!(longest, [0, 0x7f, 0xff, 0xff, 0xff]);
-        for len in [1 << 31, 1 << 32, usize::MAX] {
-            let refused = prefix(len, MESSAGE_BYTES_MAX).unwrap_err();
-            assert_eq!(refused.code(), tonic::Code::ResourceExhausted);
-            let text =
-                format!("grpc: trying to send message larger than max ({len} vs. 2147483647)");
-            assert_eq!(refused.message(), text);
-        }
-    }
 }

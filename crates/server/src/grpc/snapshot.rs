@@ -226,7 +226,7 @@ fn push(frame: &mut Pieces, message: SnapshotResponse) -> Result<(), Status> {
     encode_key(BLOB, WireType::LengthDelimited, &mut before);
     encode_varint(blob.len() as u64, &mut before);
     let len = before.len() + blob.len() + after.len();
-    let prefix = reply::prefix(len, reply::MESSAGE_BYTES_MAX)?;
+    let prefix = ferrod_framing::prefix(len, ferrod_framing::MESSAGE_BYTES_MAX)?;
     frame.push([&prefix[..], &before].concat().into());
     frame.push(blob);
     frame.push(after.into());
@@ -262,7 +262,7 @@ mod tests {
         let mut frame = Pieces::default();
         push(&mut frame, message.clone()).unwrap();
         let len = frame.remaining();
-        let expected = reply::encode_frame(&message).unwrap();
+        let expected = ferrod_framing::encode_frame(&message).unwrap();
         assert_eq!(frame.copy_to_bytes(len), expected);
     }
 }

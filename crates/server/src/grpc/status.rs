@@ -11,8 +11,6 @@ use http::{HeaderMap, HeaderValue};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use tonic::Status;
 
-use super::reply;
-
 /// The status for an error of etcd's API.
 pub(crate) fn of(error: ApiError) -> Status {
     RequestError::from(error).into()
@@ -54,8 +52,8 @@ pub(crate) fn of_store(recovery: &RecoveryState, error: ferrod_store::Error) -> 
 
 /// The status for a transaction whose response was given up after this many bytes.
 pub(crate) fn response_too_long(bytes: usize) -> Status {
-    if bytes > reply::MESSAGE_BYTES_MAX {
-        return reply::too_long(bytes, reply::MESSAGE_BYTES_MAX);
+    if bytes > ferrod_framing::MESSAGE_BYTES_MAX {
+        return ferrod_framing::too_long(bytes, ferrod_framing::MESSAGE_BYTES_MAX);
     }
     Status::resource_exhausted(format!(
         "etcdserver: txn response is too large: beyond its first {} MiB it may contain each key-value only once",

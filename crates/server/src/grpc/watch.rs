@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ferrod_auth::{AuthInfo, KeyAccess};
+use ferrod_framing::{MESSAGE_BYTES_MAX, PREFIX_BYTES};
 use ferrod_metrics::{GrpcCode, Rpc, StreamApi, StreamFailure, WatchSending};
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::watch_create_request::FilterType;
@@ -31,7 +32,7 @@ use super::leader_check::LeaderCheck;
 use super::messages::Messages;
 use super::paced::paced;
 use super::pieces::Pieces;
-use super::reply::{self, MESSAGE_BYTES_MAX, PREFIX_BYTES, ReplyBody};
+use super::reply::{self, ReplyBody};
 use super::request_body::RequestBody;
 use super::status;
 use crate::audit::{AuditedCall, CallResult};
@@ -367,7 +368,7 @@ impl MessageBatch {
 
     fn add(&mut self, message: &Message<'_>) -> Result<(), Status> {
         let (len, events_len) = (message.encoded_len(&self.sender), message.events_len());
-        let prefix = reply::prefix(len, MESSAGE_BYTES_MAX)?;
+        let prefix = ferrod_framing::prefix(len, MESSAGE_BYTES_MAX)?;
         if events_len < SHARED_BYTES_MIN
             && self.open.capacity() - self.open.len() < PREFIX_BYTES + len
         {
@@ -417,7 +418,7 @@ fn write<'a>(
     let (mut out, mut count) = (BytesMut::new(), 0);
     for message in messages {
         let len = message.encoded_len(sender);
-        out.put_slice(&reply::prefix(len, MESSAGE_BYTES_MAX).ok()?);
+        out.put_slice(&ferrod_framing::prefix(len, MESSAGE_BYTES_MAX).ok()?);
         message.write_prefix(sender, &mut out);
         out.put_slice(&message.events());
         count += 1;

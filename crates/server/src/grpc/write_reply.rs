@@ -48,7 +48,7 @@ impl Call {
             answer => Q::response_in(answer).ok_or_else(mismatched)?,
         };
         engine.fill(Q::header_of(&mut response));
-        let frame = reply::encode_frame(&response)?;
+        let frame = ferrod_framing::encode_frame(&response)?;
         let unsent = unsent.add(frame.len());
         Ok(reply::encoded_message(VecDeque::from([frame]), unsent))
     }

@@ -119,7 +119,7 @@ impl KeyCalls {
         // A request may need thousands of calls, none of which waits for anything. This lets other
         // clients have their turn.
         tokio::task::coop::consume_budget().await;
-        let request = reply::encode_frame(request).map_err(call_error)?;
+        let request = ferrod_framing::encode_frame(request).map_err(call_error)?;
         let answered = self.client.unary_encoded(rpc, self.headers()?, request);
         let encoded = answered.await.map_err(call_error)?;
         let decoded = self.convert(encoded.len(), move || A::decode(encoded));
@@ -172,7 +172,7 @@ impl V3Calls for KeyCalls {
         let request = WatchRequest {
             request_union: Some(RequestUnion::CreateRequest(request)),
         };
-        let first = reply::encode_frame(&request).map_err(call_error)?;
+        let first = ferrod_framing::encode_frame(&request).map_err(call_error)?;
         let requests = stream::iter([first]).chain(stream::pending());
         let client = &self.client;
         let responses = client.stream(Rpc::Watch, self.headers()?, Box::pin(requests));
@@ -224,7 +224,7 @@ impl V3Calls for KeyCalls {
 
     async fn renew(&self, lease: i64) -> Result<i64, CallError> {
         let request = LeaseKeepAliveRequest { id: lease };
-        let request = reply::encode_frame(&request).map_err(call_error)?;
+        let request = ferrod_framing::encode_frame(&request).map_err(call_error)?;
         let requests = Box::pin(stream::iter([request]));
         let client = &self.client;
         let responses = client.stream(Rpc::LeaseKeepAlive, self.headers()?, requests);

@@ -6,6 +6,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use ferrod_framing::{MESSAGE_BYTES_MAX, PREFIX_BYTES};
 use ferrod_gateway::ObjectScanner;
 use ferrod_proto::schema::ServiceMethod;
 use futures_util::Stream;
@@ -15,7 +16,6 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use super::JsonBody;
-use crate::grpc::reply::{self, MESSAGE_BYTES_MAX, PREFIX_BYTES};
 use crate::unfinished::{TooManyUnfinished, UnfinishedRequest};
 
 /// How much longer than its encoded form a JSON text may be. Transactions with many small
@@ -58,7 +58,7 @@ fn encode(method: &'static ServiceMethod, json: &[u8]) -> Result<Bytes, Status> 
     framed.resize(PREFIX_BYTES, 0);
     ferrod_gateway::decode(method.request, json, &mut framed)
         .map_err(|error| Status::invalid_argument(error.to_string()))?;
-    let prefix = reply::prefix(framed.len() - PREFIX_BYTES, MESSAGE_BYTES_MAX)?;
+    let prefix = ferrod_framing::prefix(framed.len() - PREFIX_BYTES, MESSAGE_BYTES_MAX)?;
     framed[..PREFIX_BYTES].copy_from_slice(&prefix);
     Ok(framed.into())
 }
