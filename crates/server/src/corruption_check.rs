@@ -34,7 +34,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use ferrod_peer::Origin;
+use ferrod_recovery::Origin;
 use ferrod_replica::{CompletionQueue, StartSummaries};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};

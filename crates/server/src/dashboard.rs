@@ -13,10 +13,10 @@ use bytes::Bytes;
 use ferrod_http::reply::{self, Reply};
 use ferrod_metrics::{SLOT_SECONDS, bucket_bounds};
 use ferrod_node::MemberId;
-use ferrod_peer::{LeaderClient, RequestError};
 use ferrod_proto::peer::{
     PeerResponse, ReportRequest, ReportResponse, peer_request, peer_response,
 };
+use ferrod_requests::{Peers, RequestError};
 use ferrod_tls::ServerTls;
 use http::header::CACHE_CONTROL;
 use http::{HeaderValue, Method, Request, StatusCode};
@@ -39,7 +39,7 @@ const TIMEOUT: Duration = Duration::from_millis(500);
 #[derive(Default)]
 pub(crate) struct MemberReports {
     /// A client for each other member, which keeps its connection.
-    clients: Mutex<BTreeMap<MemberId, Arc<LeaderClient>>>,
+    clients: Mutex<BTreeMap<MemberId, Arc<dyn Peers>>>,
     latest: tokio::sync::Mutex<Option<Collected>>,
 }
 
@@ -70,7 +70,11 @@ struct MemberEntry {
 }
 
 /// Answers a request for a path below `/dashboard`.
-pub(crate) async fn answer<B>(engine: &Engine, request: &Request<B>) -> Reply {
+pub(crate) async fn answer<B>(
+    engine: &Engine,
+    reports: &MemberReports,
+    request: &Request<B>,
+) -> Reply {
     if request.method() != Method::GET {
         return reply::only_get();
     }
@@ -80,7 +84,7 @@ pub(crate) async fn answer<B>(engine: &Engine, request: &Request<B>) -> Reply {
     }
     let after = request.uri().query().and_then(|q| q.strip_prefix("after="));
     let after = after.and_then(|after| after.parse().ok()).unwrap_or(0);
-    let json = engine.reports.collect(engine, after).await;
+    let json = reports.collect(engine, after).await;
     let mut reply = reply::reply(StatusCode::OK, reply::JSON, json);
     let no_store = HeaderValue::from_static("no-store");
     reply.headers_mut().insert(CACHE_CONTROL, no_store);
@@ -141,7 +145,7 @@ impl MemberReports {
 
     async fn request(&self, engine: &Engine, id: MemberId, after: u64) -> Option<Value> {
         // A member that is not connected would only cost the timeout.
-        engine.peers.get(id)?.active_since()?;
+        engine.peers.active_since(id)?;
         let client = self.client(engine, id);
         let request = peer_request::Content::Report(ReportRequest { after });
         let response = client.call(id, request).await.ok()?;
@@ -151,13 +155,10 @@ impl MemberReports {
         serde_json::from_slice(&report.json).ok()
     }
 
-    fn client(&self, engine: &Engine, id: MemberId) -> Arc<LeaderClient> {
+    fn client(&self, engine: &Engine, id: MemberId) -> Arc<dyn Peers> {
         let mut clients = self.clients.lock();
-        let new = || {
-            let (directory, dialer) = (engine.peers.clone(), engine.leader_client.dialer().clone());
-            LeaderClient::new(engine.cluster_id, directory, dialer, TIMEOUT)
-        };
-        clients.entry(id).or_insert_with(|| Arc::new(new())).clone()
+        let new = || engine.peers.with_own_connection(TIMEOUT);
+        clients.entry(id).or_insert_with(new).clone()
     }
 }
 

@@ -7,10 +7,10 @@ mod membership;
 mod observer;
 mod proposals;
 mod quota;
-mod reconfiguration;
 mod recovering_peers;
 mod ttls;
 mod withdrawal;
+mod written_keys;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,36 +19,25 @@ use std::time::{Duration, UNIX_EPOCH};
 use ferrod_auth::TokenProvider;
 use ferrod_config::ids::ClusterId;
 use ferrod_env::{Clock, RealRandom};
-use ferrod_keys::v2::V2Statistics;
 use ferrod_mvcc::Views;
 use ferrod_mvcc::backend::Backend;
 use ferrod_node::{MemberId, NodeHandle, ReadFailure};
-use ferrod_peer::LeaderClient;
-use ferrod_peer::PeerDirectory;
-use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::ResponseHeader;
 use ferrod_recovery::RecoveryState;
 use ferrod_replica::{
     CompletionQueue, ConfChanges, Lessor, PendingRequests, ReadIndexBatcher, count_operations,
 };
+use ferrod_requests::{Peers, RequestError};
 use ferrod_store::{ClusterView, SharedLeases};
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Notify;
 
-pub(crate) use flush::{CompactionWork, FlushLoop, flush_bytes_range};
+pub(crate) use flush::{FlushLoop, flush_bytes_range};
 pub(crate) use leases::{ForwardedRenewal, RenewalQueue, forward_renewals};
 pub(crate) use observer::NodeObserver;
-pub(crate) use reconfiguration::Reachable;
+pub(crate) use written_keys::WrittenKeys;
 
-use crate::audit::AuditLog;
-use crate::backup::HeldCalls;
-use crate::dashboard::MemberReports;
-use crate::grpc::ServingState;
-use crate::http_api::BasicTokens;
-use crate::http_history::HttpHistory;
-use crate::password_work::PasswordWork;
 use crate::request_ids::RequestIds;
-use crate::spans::Tracer;
 
 /// How often a waiting client looks whether a compaction has ended.
 const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -109,14 +98,11 @@ pub(crate) struct Engine {
     pub(crate) lessor: Arc<Lessor>,
     /// Knows whose token a request carries.
     pub(crate) tokens: Arc<TokenProvider>,
-    /// Hashes and compares passwords.
-    pub(crate) password_work: PasswordWork,
     pub(crate) pending_requests: Arc<PendingRequests>,
     pub(crate) conf_changes: Arc<ConfChanges>,
-    pub(crate) peers: Arc<PeerDirectory>,
+    pub(crate) peers: Arc<dyn Peers>,
     /// Collects lease renewals for the leader.
     pub(crate) renewals: RenewalQueue,
-    pub(crate) leader_client: LeaderClient,
     /// Whether this member is a learner.
     pub(crate) learner: Arc<AtomicBool>,
     pub(crate) read_index: Arc<ReadIndexBatcher>,
@@ -131,25 +117,9 @@ pub(crate) struct Engine {
     pub(crate) disk_full: Arc<AtomicBool>,
     /// Signals the end of a compaction.
     pub(crate) compacted: Arc<Notify>,
-    /// Limits the backups that are sent at the same time.
-    pub(crate) backup_permits: Arc<Semaphore>,
-    /// Lets only backups through while the member is not ready.
-    pub(crate) held_calls: HeldCalls,
     pub(crate) metrics: Arc<ferrod_metrics::Metrics>,
-    pub(crate) audit_log: Option<Arc<AuditLog>>,
-    pub(crate) tracer: Option<Arc<Tracer>>,
     /// Whether this member is recovering.
     pub(crate) recovery: Arc<RecoveryState>,
-    /// What health checks are told.
-    pub(crate) serving: ServingState,
-    /// Counts the requests of v2 clients; `None` if the v2 API is off.
-    pub(crate) v2: Option<V2Statistics>,
-    /// The tokens of users that send their passwords with each HTTP request.
-    pub(crate) basic_tokens: BasicTokens,
-    /// Makes room for the writes of `/v2` and `/kv`.
-    pub(crate) http_history: HttpHistory,
-    /// Collects what the dashboard shows about other members.
-    pub(crate) reports: MemberReports,
 }
 
 impl Engine {

@@ -31,5 +31,4 @@ pub(crate) mod status;
 mod watch;
 mod write_reply;
 
-pub(crate) use health::ServingState;
 pub(crate) use kv::note_range;

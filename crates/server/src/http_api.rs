@@ -10,7 +10,10 @@ mod gateway;
 mod keys;
 mod member_routes;
 mod origins;
+mod state;
 pub(crate) mod web_socket;
+
+use std::sync::Arc;
 
 use ferrod_config::Config;
 use ferrod_http::DrainedBody;
@@ -21,8 +24,8 @@ use tonic::Status;
 use crate::dashboard;
 use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
-pub(crate) use basic_auth::BasicTokens;
 pub(crate) use origins::{ByDefault, Origins};
+pub(crate) use state::HttpState;
 
 /// More data are converted on another thread. This one takes a few milliseconds for as many bytes.
 const CONVERTED_BYTES_MAX: usize = 4 << 20;
@@ -102,16 +105,17 @@ pub(crate) fn serves_monitoring(path: &str) -> bool {
 /// Answers a request whose path belongs to an interface.
 pub(crate) async fn answer(
     mut client: InProcessClient,
+    state: &Arc<HttpState>,
     request: Request<DrainedBody>,
 ) -> Response<ReplyBody> {
     let _listing = client.begin_response();
     // Boxed, because otherwise each gRPC call would need as much memory.
     match Interface::from_path(request.uri().path()) {
         Some(Interface::Gateway) => Box::pin(gateway::answer(client, request)).await,
-        Some(Interface::V2) => Box::pin(keys::v2(client, request)).await,
-        Some(Interface::Kv) => Box::pin(keys::kv(client, request)).await,
+        Some(Interface::V2) => Box::pin(keys::v2(client, state, request)).await,
+        Some(Interface::Kv) => Box::pin(keys::kv(client, state, request)).await,
         Some(Interface::Dashboard) => {
-            reply::page(dashboard::answer(client.engine(), &request).await)
+            reply::page(dashboard::answer(client.engine(), &state.reports, &request).await)
         }
         None => reply::page(ferrod_http::reply::not_found()),
     }

@@ -15,7 +15,7 @@ use ferrod_proto::etcdserverpb::{AlarmType, DeleteRangeRequest, RequestOp, TxnRe
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::engine::Engine;
+use crate::engine::{Engine, WrittenKeys};
 pub(crate) use names::HttpNames;
 
 /// What the writers share with the task that compacts.
@@ -40,12 +40,6 @@ pub(crate) enum Fill {
     Urgent,
 }
 
-/// Keys that a transaction may write or delete.
-pub(crate) enum WrittenKeys {
-    One(Bytes),
-    Prefix(Bytes),
-}
-
 impl Fill {
     pub(crate) fn of(used_bytes: u64, quota_bytes: u64) -> Fill {
         match used_bytes {
@@ -53,28 +47,6 @@ impl Fill {
             used if used >= quota_bytes / 4 * 3 => Fill::High,
             _ => Fill::Low,
         }
-    }
-}
-
-impl WrittenKeys {
-    /// The keys of a transaction of `/v2` or `/kv`. The only ranges that these delete are
-    /// directories.
-    pub(crate) fn of(txn: &TxnRequest) -> Vec<WrittenKeys> {
-        let mut written = Vec::new();
-        for op in txn.success.iter().chain(&txn.failure) {
-            match &op.request {
-                Some(Request::RequestPut(put)) => written.push(WrittenKeys::One(put.key.clone())),
-                Some(Request::RequestDeleteRange(delete)) => {
-                    written.push(match delete.range_end.is_empty() {
-                        true => WrittenKeys::One(delete.key.clone()),
-                        false => WrittenKeys::Prefix(delete.key.clone()),
-                    });
-                }
-                Some(Request::RequestTxn(nested)) => written.extend(WrittenKeys::of(nested)),
-                Some(Request::RequestRange(_)) | None => {}
-            }
-        }
-        written
     }
 }
 

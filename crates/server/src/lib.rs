@@ -28,6 +28,7 @@ pub mod failpoints;
 
 mod audit;
 mod backup;
+mod call_services;
 mod client_versions;
 mod compat;
 mod connection_limits;
@@ -44,6 +45,7 @@ mod password_work;
 mod probe;
 mod request_ids;
 mod serve;
+mod serving;
 mod spans;
 mod unfinished;
 mod unsent;

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrod_mvcc::{Reader, Views, WorkLimit};
-use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
+use ferrod_requests::RequestError;
 use tokio::sync::Semaphore;
 
 use crate::connection_limits::{ConnectionLimits, MemberLimits};

@@ -19,8 +19,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_auth::{PasswordHash, Passwords};
-use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
+use ferrod_requests::RequestError;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_mvcc::Reader;
-use ferrod_peer::RequestError;
 use ferrod_replica::{CompletionQueue, Completions, WatchStreams};
+use ferrod_requests::RequestError;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use crate::call_services::CallServices;
 use crate::client_versions::ClientVersions;
 use crate::connection_limits::ConnectionLimits;
 use crate::engine::Engine;
@@ -21,6 +22,8 @@ const UPKEEP_INTERVAL: Duration = Duration::from_millis(500);
 /// State of one runtime. Only its thread uses it, so its locks never block.
 pub(crate) struct Worker {
     pub(crate) engine: Arc<Engine>,
+    /// Shared by all runtimes.
+    pub(crate) services: Arc<CallServices>,
     pub(crate) completions: Arc<CompletionQueue>,
     pub(crate) watch_streams: WatchStreams,
     /// Shared by all runtimes.
@@ -34,6 +37,7 @@ impl Worker {
     /// `stopping` becomes true when the member stops.
     pub(crate) fn new(
         engine: Arc<Engine>,
+        services: Arc<CallServices>,
         completions: Arc<CompletionQueue>,
         watch_streams: WatchStreams,
         long_reads: Arc<LongReads>,
@@ -42,6 +46,7 @@ impl Worker {
         let reader = Mutex::new(engine.views.reader());
         Worker {
             engine,
+            services,
             completions,
             watch_streams,
             long_reads,

@@ -12,9 +12,10 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use ferrod_config::Backups;
+use ferrod_env::background;
 use ferrod_gotext::{GoDuration, format_size};
 use ferrod_node::Role;
-use ferrod_peer::{background, flush_applied};
+use ferrod_requests::flush_applied;
 use ferrod_snapshot::Error;
 
 use super::directory::{BackupDirectory, BackupError, BackupFile};

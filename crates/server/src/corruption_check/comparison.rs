@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use ferrod_config::CorruptionCheckConfig;
 use ferrod_node::{MemberId, Role};
-use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
 use ferrod_proto::peer::{CompareRequest, peer_request};
+use ferrod_requests::RequestError;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use super::hashes::HashKind;
@@ -100,7 +100,7 @@ async fn try_request(checker: &CorruptionChecker) -> Result<(), RequestError> {
         return Ok(());
     }
     let request = peer_request::Content::Compare(CompareRequest {});
-    engine.leader_client.call(leader, request).await.map(drop)
+    engine.peers.call(leader, request).await.map(drop)
 }
 
 /// Compares this member with all others that can be reached. If any of them differs, this member
@@ -158,10 +158,7 @@ impl Comparison {
         let engine = &self.checker.engine;
         let cluster = engine.cluster.load();
         let mut others = cluster.members.present.keys().map(|id| MemberId(*id));
-        others.all(|id| {
-            let peer = engine.peers.get(id);
-            id == engine.member || peer.is_some_and(|peer| peer.active_since().is_some())
-        })
+        others.all(|id| id == engine.member || engine.peers.active_since(id).is_some())
     }
 
     /// Compares the hashes of compactions, latest first, until one is found for which all members

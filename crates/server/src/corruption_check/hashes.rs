@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use ferrod_mvcc::Error;
 use ferrod_node::{MemberId, Role};
-use ferrod_peer::{RequestError, RequestTimeouts};
 use ferrod_proto::peer::{
     CompareResponse, PeerResponse, StateHashRequest, StateHashResponse, peer_request, peer_response,
 };
 use ferrod_proto::{ApiError, Code};
+use ferrod_requests::{RequestError, RequestTimeouts};
 use ferrod_store::Member;
 
 use super::verdict::PeerHash;
@@ -175,7 +175,7 @@ impl CorruptionChecker {
         };
         let (to, urls) = (MemberId(member.id), &member.peer_urls);
         self.engine
-            .leader_client
+            .peers
             .call_member(to, urls, content, timeouts)
             .await
     }

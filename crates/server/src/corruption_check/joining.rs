@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ferrod_node::MemberId;
-use ferrod_peer::Origin;
+use ferrod_recovery::Origin;
 use ferrod_store::Member;
 
 use super::comparison::newest;

@@ -2,7 +2,6 @@
 //! the others.
 
 use ferrod_node::MemberId;
-use ferrod_peer::RequestError;
 use ferrod_proto::Code;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{
@@ -11,6 +10,7 @@ use ferrod_proto::etcdserverpb::{
 use ferrod_proto::peer::{
     DivergedRequest, DivergedResponse, PeerResponse, peer_request, peer_response,
 };
+use ferrod_requests::RequestError;
 
 use super::hashes::HashKind;
 use super::{CorruptionChecker, HashPoint};

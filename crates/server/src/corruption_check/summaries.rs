@@ -10,11 +10,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ferrod_node::{LogIndex, MemberId};
-use ferrod_peer::{Origin, RequestError, RequestTimeouts};
 use ferrod_proto::Code;
 use ferrod_proto::peer::{
     PeerResponse, StateSummary, SummaryRequest, SummaryResponse, peer_request, peer_response,
 };
+use ferrod_recovery::Origin;
+use ferrod_requests::{RequestError, RequestTimeouts};
 use ferrod_store::{Member, Summary};
 
 use super::CorruptionChecker;
@@ -248,8 +249,10 @@ impl CorruptionChecker {
         let (index, summary) = self.summaries.latest()?;
         let cluster = self.engine.cluster.load();
         let is_connected = |member: &&Member| {
-            let peer = self.engine.peers.get(MemberId(member.id));
-            peer.is_some_and(|peer| peer.active_since().is_some())
+            self.engine
+                .peers
+                .active_since(MemberId(member.id))
+                .is_some()
         };
         let connected = cluster.members.present.values().filter(is_connected);
         let answers = connected.map(|member| self.request_summary(member, index));
@@ -304,7 +307,7 @@ impl CorruptionChecker {
             connect: timeout,
             response: timeout,
         };
-        let (id, client) = (MemberId(member.id), &self.engine.leader_client);
+        let (id, client) = (MemberId(member.id), &self.engine.peers);
         let response = client
             .call_member(id, &member.peer_urls, content, timeouts)
             .await;

@@ -6,7 +6,7 @@
 //! backup's data gives them up for a majority that may lack them.
 
 use ferrod_node::MemberId;
-use ferrod_peer::Origin;
+use ferrod_recovery::Origin;
 use ferrod_store::Summary;
 
 /// What a member has reported.

@@ -12,6 +12,8 @@ use ferrod_node::{LogIndex, NodeHandle};
 use ferrod_recovery::RecoveryState;
 use tokio::sync::{Notify, watch};
 
+use super::Engine;
+
 /// Rows are written after this time even if there are only few, so that a restart has few entries
 /// to apply.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(5);
@@ -39,29 +41,54 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// The state of the thread that writes to the database.
 pub(crate) struct FlushLoop {
-    pub(crate) flusher: Flusher,
+    flusher: Flusher,
     /// The configured pause between deletes. It is never shortened.
-    pub(crate) fixed_pause: Option<Duration>,
+    fixed_pause: Option<Duration>,
     /// See [`flush_bytes_range`].
-    pub(crate) flush_bytes: RangeInclusive<usize>,
+    flush_bytes: RangeInclusive<usize>,
     /// When the last flush that has written rows began.
-    pub(crate) last_flush: Duration,
+    last_flush: Duration,
     /// The time of the next deletes.
-    pub(crate) deletes_from: Duration,
+    deletes_from: Duration,
     /// The compaction whose rows are being deleted.
-    pub(crate) compaction: CompactionWork,
+    compaction: CompactionWork,
     /// Whether the disk is full, so that requests which need space are refused.
-    pub(crate) disk_full: Arc<AtomicBool>,
-    pub(crate) node: NodeHandle,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) metrics: Arc<ferrod_metrics::Metrics>,
-    pub(crate) fatal: watch::Sender<Option<String>>,
-    pub(crate) recovery: Arc<RecoveryState>,
+    disk_full: Arc<AtomicBool>,
+    node: NodeHandle,
+    clock: Arc<dyn Clock>,
+    metrics: Arc<ferrod_metrics::Metrics>,
+    fatal: watch::Sender<Option<String>>,
+    recovery: Arc<RecoveryState>,
     /// Signals the end of a compaction.
-    pub(crate) compacted: Arc<Notify>,
+    compacted: Arc<Notify>,
 }
 
 impl FlushLoop {
+    /// For the key space of this engine. `fixed_pause` is the configured pause between deletes. An
+    /// error that must stop the member is sent to `fatal`.
+    pub(crate) fn new(
+        engine: &Engine,
+        flusher: Flusher,
+        fixed_pause: Option<Duration>,
+        fatal: watch::Sender<Option<String>>,
+    ) -> FlushLoop {
+        FlushLoop {
+            flusher,
+            fixed_pause,
+            flush_bytes: flush_bytes_range(engine.limits.quota_bytes),
+            deletes_from: Duration::ZERO,
+            last_flush: Duration::ZERO,
+            compaction: CompactionWork::default(),
+            disk_full: engine.disk_full.clone(),
+            node: engine.node.clone(),
+            clock: engine.clock.clone(),
+            metrics: engine.metrics.clone(),
+            fatal,
+            recovery: engine.recovery.clone(),
+            compacted: engine.compacted.clone(),
+        }
+    }
+
     /// Runs until the key space is dropped, and then writes the remaining rows.
     pub(crate) fn run(mut self) {
         while let Some(result) = self.step() {
@@ -198,7 +225,7 @@ fn flush_bytes(written: usize, time: Duration, range: &RangeInclusive<usize>) ->
 
 /// Duration and size of one compaction.
 #[derive(Debug, Default)]
-pub(crate) struct CompactionWork {
+struct CompactionWork {
     began: Option<Duration>,
     rows: usize,
 }

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use ferrod_lease::{Checkpoint, CheckpointId, LeaseId};
 use ferrod_node::{MemberId, Role, Term};
-use ferrod_peer::RequestError;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest};
 use ferrod_proto::peer::{
@@ -19,6 +18,7 @@ use ferrod_proto::peer::{
 };
 use ferrod_proto::{ApiError, Code};
 use ferrod_replica::{CompletionQueue, KeepAliveResult, Outcome};
+use ferrod_requests::RequestError;
 use tokio::sync::{mpsc, oneshot};
 
 use super::Engine;
@@ -131,10 +131,10 @@ impl Engine {
             }
         };
         tokio::select! {
-            response = self.leader_client.call(leader, request) => response,
+            response = self.peers.call(leader, request) => response,
             () = replaced => {
                 // The connection may be dead, and this member may lead again.
-                self.leader_client.disconnect(leader);
+                self.peers.disconnect(leader);
                 Err(ApiError::NoLeader.into())
             }
         }

@@ -4,19 +4,20 @@ use std::time::Duration;
 
 use ferrod_auth::AuthInfo;
 use ferrod_node::{DropReason, MemberId, Progress, Proposal, ProposalId, Role};
-use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
 use ferrod_proto::peer::{
     PeerResponse, PromoteRequest, PromoteResponse, peer_request, peer_response,
 };
+use ferrod_replica::Reachable;
 use ferrod_replica::{ConfChangeOutcome, to_conf_change};
+use ferrod_requests::RequestError;
 use ferrod_store::MemberChange;
 use ferrod_store::authorize::api_error;
 use tokio::sync::oneshot;
 
+use super::Engine;
 use super::proposals::NO_LEADER_PAUSE;
 use super::withdrawal::Withdrawal;
-use super::{Engine, Reachable};
 
 /// Limit of waiting until all committed entries are applied.
 const CATCH_UP_MAX: Duration = Duration::from_secs(1);
@@ -108,7 +109,7 @@ impl Engine {
 
     /// The time since which this member is connected to a peer.
     pub(super) fn connected_since(&self, peer: MemberId) -> Option<Duration> {
-        self.peers.get(peer)?.active_since()
+        self.peers.active_since(peer)
     }
 
     /// Checks whether a learner can be promoted. Only the leader knows.

@@ -1,11 +1,11 @@
 //! Quota of the store, and full disks.
 
 use ferrod_mvcc::backend::Sizes;
-use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
 use ferrod_replica::CompletionQueue;
+use ferrod_requests::RequestError;
 use futures_util::future::BoxFuture;
 
 use super::Engine;

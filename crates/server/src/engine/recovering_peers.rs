@@ -1,11 +1,11 @@
 //! Answers members that have lost their log, or part of it, and need to know how to recover.
 
 use ferrod_node::{LogIndex, MemberId, Role};
-use ferrod_peer::RequestError;
 use ferrod_proto::Code;
 use ferrod_proto::peer::{
     ConfirmedLog, PeerResponse, RecoverRequest, RecoverResponse, peer_response,
 };
+use ferrod_requests::RequestError;
 
 use super::Engine;
 

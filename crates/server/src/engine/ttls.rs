@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use ferrod_env::Random;
 use ferrod_lease::{LeaseId, Ttl, dated};
-use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::LeaseRevokeRequest;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
@@ -15,11 +14,11 @@ use ferrod_proto::peer::{
     PeerResponse, TimesToLiveRequest, TimesToLiveResponse, peer_request, peer_response,
 };
 use ferrod_replica::CompletionQueue;
+use ferrod_requests::RequestError;
 use ferrod_store::ClusterLevel;
 use futures_util::{StreamExt, stream};
 
-use super::Engine;
-use crate::http_history::WrittenKeys;
+use super::{Engine, WrittenKeys};
 
 /// Limit of the leases in one request to the leader.
 const ASKED_MAX: usize = 10_000;

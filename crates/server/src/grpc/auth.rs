@@ -3,7 +3,6 @@
 
 use ferrod_auth::{AuthInfo, JwtTokens, PasswordHash, TokenProvider, TokenSecret};
 use ferrod_metrics::Operation;
-use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{
@@ -19,6 +18,7 @@ use ferrod_proto::etcdserverpb::{
     AuthUserRevokeRoleResponse, AuthenticateRequest, AuthenticateResponse,
     InternalAuthenticateRequest,
 };
+use ferrod_requests::RequestError;
 use ferrod_store::Answer;
 use prost::Message;
 use tonic::Status;
@@ -96,7 +96,12 @@ async fn hash(call: &Call, password: String) -> Result<String, Status> {
         call.worker.barrier(call.options.timeout).await?;
         may_hash()?;
     }
-    let hash = engine.password_work.hash(&call.limits, password).await?;
+    let hash = call
+        .worker
+        .services
+        .password_work
+        .hash(&call.limits, password)
+        .await?;
     Ok(hash.map_err(status::of_auth)?.to_entry())
 }
 
@@ -139,7 +144,7 @@ async fn check_password(call: &Call, request: &AuthenticateRequest) -> Result<u6
         Some(user) if user.no_password => Err(status::of_auth(ferrod_auth::Error::NoPasswordUser)),
         _ => {
             let hash = user.and_then(|user| user.password.clone());
-            let work = &engine.password_work;
+            let work = &call.worker.services.password_work;
             let password = request.password.clone();
             match work.verify(&call.limits, hash, password).await? {
                 true => Ok(cluster.auth.revision()),

@@ -6,9 +6,9 @@
 
 use ferrod_auth::{AuthInfo, Error, KeyAccess, Requester};
 use ferrod_metrics::Rpc;
-use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::RangeRequest;
+use ferrod_requests::RequestError;
 use tonic::Status;
 
 use super::credentials::FoundUser;

@@ -17,8 +17,8 @@ use tonic::{Code, Status};
 use super::status;
 use crate::audit::{AuditLog, AuditedCall, CallResult};
 use crate::connection_limits::ConnectionLimits;
-use crate::engine::Engine;
 use crate::spans::OpenSpan;
+use crate::worker::Worker;
 
 /// Notes a call when it ends. If it is dropped, its client has cancelled the call.
 pub(crate) struct CallRecord {
@@ -30,16 +30,16 @@ pub(crate) struct CallRecord {
 impl CallRecord {
     /// `is_tentative` is explained at [`AuditedCall::tentative`].
     pub(super) fn begin(
-        engine: &Engine,
+        worker: &Worker,
         limits: &ConnectionLimits,
         rpc: Rpc,
         headers: &HeaderMap,
         is_tentative: bool,
     ) -> CallRecord {
-        let tracer = engine.tracer.as_ref();
-        let audit_log = engine.audit_log.as_ref();
+        let tracer = worker.services.tracer.as_ref();
+        let audit_log = worker.services.audit_log.as_ref();
         CallRecord {
-            counted: Some(engine.metrics.grpc.method(rpc).begin()),
+            counted: Some(worker.engine.metrics.grpc.method(rpc).begin()),
             traced: tracer.and_then(|tracer| tracer.begin(rpc, headers, limits.remote)),
             audited: audit_log.map(|audit_log| {
                 let call = AuditedCall::new(rpc, limits.remote);

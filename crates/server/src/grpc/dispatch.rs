@@ -81,7 +81,7 @@ pub(super) fn call(
     mut body: RequestBody,
     is_tentative: bool,
 ) -> impl Future<Output = Response<ReplyBody>> + Send + use<> {
-    let record = CallRecord::begin(&worker.engine, &limits, rpc, headers, is_tentative);
+    let record = CallRecord::begin(&worker, &limits, rpc, headers, is_tentative);
     let engine = worker.engine.clone();
     let began = engine.clock.now();
     let headers = CallHeaders::new(headers);
@@ -98,7 +98,7 @@ pub(super) fn call(
     call.compresses =
         call.options.encoding == Encoding::Gzip && matches!(body, RequestBody::Network(_));
     Either::Right(async move {
-        if call.worker.engine.held_calls.holds(rpc)
+        if call.worker.services.held_calls.holds(rpc)
             && let Err(stopped) = Box::pin(wait_until_ready(&call.worker)).await
         {
             return finish(&call, record, Err(stopped));
@@ -116,7 +116,7 @@ pub(super) fn call(
 
 async fn wait_until_ready(worker: &Worker) -> Result<(), Status> {
     tokio::select! {
-        () = worker.engine.held_calls.wait() => Ok(()),
+        () = worker.services.held_calls.wait() => Ok(()),
         () = worker.stopped() => Err(status::of(ApiError::Stopped)),
     }
 }

@@ -8,58 +8,11 @@ use ferrod_proto::health::{
 };
 use futures_util::stream;
 use http::Response;
-use tokio::sync::watch;
 use tonic::Status;
 
 use super::dispatch::Call;
 use super::reply::{self, ReplyBody};
-
-/// What health checks are told: the member is always serving, except during a defragmentation with
-/// the feature gate `StopGRPCServiceOnDefrag`.
-pub(crate) struct ServingState {
-    /// The number of running defragmentations.
-    defragmentations: watch::Sender<usize>,
-    stops: bool,
-}
-
-/// A defragmentation during which health checks fail.
-pub(super) struct StoppedService(watch::Sender<usize>);
-
-impl ServingState {
-    /// `stops`: whether a defragmentation stops the service.
-    pub(crate) fn new(stops: bool) -> ServingState {
-        ServingState {
-            defragmentations: watch::Sender::new(0),
-            stops,
-        }
-    }
-
-    /// Reports the service as stopped until the returned value is dropped, if the feature gate is
-    /// on.
-    pub(super) fn stop_for_defragmentation(&self) -> Option<StoppedService> {
-        self.stops.then(|| {
-            self.defragmentations.send_modify(|running| *running += 1);
-            StoppedService(self.defragmentations.clone())
-        })
-    }
-
-    fn status(&self) -> ServingStatus {
-        status(*self.defragmentations.borrow())
-    }
-}
-
-impl Drop for StoppedService {
-    fn drop(&mut self) {
-        self.0.send_modify(|running| *running -= 1);
-    }
-}
-
-fn status(defragmentations: usize) -> ServingStatus {
-    match defragmentations {
-        0 => ServingStatus::Serving,
-        _ => ServingStatus::NotServing,
-    }
-}
+use crate::serving::status;
 
 fn response(status: ServingStatus) -> HealthCheckResponse {
     HealthCheckResponse {
@@ -72,7 +25,7 @@ pub(super) async fn check(
     request: HealthCheckRequest,
 ) -> Result<HealthCheckResponse, Status> {
     if request.service.is_empty() {
-        Ok(response(call.worker.engine.serving.status()))
+        Ok(response(call.worker.services.serving.status()))
     } else {
         Err(Status::not_found("unknown service"))
     }
@@ -82,7 +35,7 @@ pub(super) async fn list(
     call: &Call,
     _request: HealthListRequest,
 ) -> Result<HealthListResponse, Status> {
-    let status = response(call.worker.engine.serving.status());
+    let status = response(call.worker.services.serving.status());
     let statuses = HashMap::from([(String::new(), status)]);
     Ok(HealthListResponse { statuses })
 }
@@ -93,7 +46,7 @@ pub(super) fn watch(
     request: HealthCheckRequest,
 ) -> Result<Response<ReplyBody>, Status> {
     let is_known = request.service.is_empty();
-    let changes = call.worker.engine.serving.defragmentations.subscribe();
+    let changes = call.worker.services.serving.defragmentations.subscribe();
     let messages = stream::unfold((changes, None), move |(mut changes, last)| async move {
         loop {
             let status = match is_known {
@@ -109,23 +62,4 @@ pub(super) fn watch(
         }
     });
     Ok(reply::stream(messages, call.worker.stopped()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_with_the_gate_a_defragmentation_stops_the_service() {
-        let always_serving = ServingState::new(false);
-        let running = always_serving.stop_for_defragmentation();
-        assert!(running.is_none());
-        assert_eq!(always_serving.status(), ServingStatus::Serving);
-
-        let serving = ServingState::new(true);
-        let running = [(), ()].map(|()| serving.stop_for_defragmentation());
-        assert_eq!(serving.status(), ServingStatus::NotServing);
-        drop(running);
-        assert_eq!(serving.status(), ServingStatus::Serving);
-    }
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 use ferrod_framing::PREFIX_BYTES;
 use ferrod_metrics::Operation;
 use ferrod_mvcc::{RangeResult, Reader, RowRef};
-use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
 };
+use ferrod_requests::RequestError;
 use ferrod_store::quota::{TxnKind, put_cost, txn_cost, txn_kind};
 use ferrod_store::{authorize, trial, validate};
 use http::Response;

@@ -4,13 +4,13 @@ use ferrod_config::version;
 use ferrod_gotext::{GoDuration, format_size};
 use ferrod_mvcc::Reader;
 use ferrod_node::MemberId;
-use ferrod_peer::flush_applied;
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{
     AlarmMember, AlarmRequest, AlarmResponse, AlarmType, DefragmentRequest, DefragmentResponse,
     HashKvRequest, HashKvResponse, HashRequest, HashResponse, MoveLeaderRequest,
     MoveLeaderResponse, StatusRequest, StatusResponse,
 };
+use ferrod_requests::flush_applied;
 use ferrod_store::Alarms;
 use tonic::Status;
 
@@ -86,7 +86,7 @@ pub(super) async fn defragment(
         disk.defrag_inflight.clone(),
         disk.backend_defrag_duration_seconds.clone(),
     );
-    let stopped = engine.serving.stop_for_defragmentation();
+    let stopped = call.worker.services.serving.stop_for_defragmentation();
     let of_thread = engine.clone();
     // This runs on the other thread, which finishes even if the client cancels the call.
     let done = off_thread(move || {

@@ -1,6 +1,5 @@
 //! Proposes the requests of clients that go through the log.
 
-use ferrod_peer::RequestError;
 use ferrod_proto::Code;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{
@@ -18,6 +17,7 @@ use ferrod_proto::etcdserverpb::{
     LeaseRevokeRequest, LeaseRevokeResponse, PutRequest, PutResponse, ResponseHeader, TxnRequest,
     TxnResponse,
 };
+use ferrod_requests::RequestError;
 use ferrod_store::Answer;
 use futures_util::FutureExt;
 

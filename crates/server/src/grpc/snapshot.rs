@@ -12,10 +12,11 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
+use ferrod_env::background;
 use ferrod_gotext::{GoDuration, format_size};
-use ferrod_peer::{background, flush_applied};
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{SnapshotRequest, SnapshotResponse};
+use ferrod_requests::flush_applied;
 use ferrod_snapshot::{Backup, Error};
 use futures_util::Stream;
 use http::Response;
@@ -45,8 +46,9 @@ pub(super) async fn snapshot(
     _request: SnapshotRequest,
 ) -> Result<Response<ReplyBody>, Status> {
     let engine = call.worker.engine.clone();
-    engine.held_calls.check_backup(&engine.node.status())?;
-    let permit = engine.backup_permits.clone().acquire_owned().await;
+    let services = &call.worker.services;
+    services.held_calls.check_backup(&engine.node.status())?;
+    let permit = services.backup_permits.clone().acquire_owned().await;
     let permit = permit.map_err(|_| of(ApiError::Stopped))?;
     // A backup contains what is in the database.
     if !flush_applied(&engine.views, engine.limits.request_timeout).await {

@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 
 use ferrod_mvcc::backend::Lmdb;
-use ferrod_peer::RequestError;
 use ferrod_proto::ApiError;
 use ferrod_recovery::RecoveryState;
+use ferrod_requests::RequestError;
 use ferrod_store::authorize::api_error;
 use http::{HeaderMap, HeaderValue};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};

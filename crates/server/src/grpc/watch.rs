@@ -216,7 +216,7 @@ impl WatchStream {
     /// Records that a watcher is refused. The record of the call would not tell, because the call
     /// continues.
     fn audit_refusal(&self, create: &CreateRequest, user: Option<AuthInfo>, refused: &Status) {
-        let Some(audit_log) = &self.worker.engine.audit_log else {
+        let Some(audit_log) = &self.worker.services.audit_log else {
             return;
         };
         let call = AuditedCall::new(Rpc::Watch, self.remote);

@@ -26,7 +26,7 @@ const TOKENS_MAX: usize = 1000;
 /// The tokens of users that have logged in with HTTP requests. It keeps no passwords, only keyed
 /// hashes of them.
 #[derive(Default)]
-pub(crate) struct BasicTokens {
+pub(super) struct BasicTokens {
     hashers: [RandomState; 2],
     tokens: Mutex<HashMap<[u64; 2], HeaderValue>>,
 }
@@ -58,6 +58,7 @@ impl BasicTokens {
 /// If the password is wrong, there is no such user, or this member cannot tell now.
 pub(super) async fn with_token(
     client: &InProcessClient,
+    tokens: &BasicTokens,
     headers: &HeaderMap,
 ) -> Result<HeaderMap, Status> {
     let mut headers = headers.clone();
@@ -67,7 +68,6 @@ pub(super) async fn with_token(
         return Ok(headers);
     };
     let engine = client.engine();
-    let tokens = &engine.basic_tokens;
     if let Some(token) = tokens.get(&login)
         && CallCredentials::of_token(Some(token.clone())).is_valid(engine)
     {

@@ -25,18 +25,20 @@ use http_body_util::Full;
 use prost::Message;
 use tonic::Status;
 
-use super::{basic_auth, body, member_routes};
+use super::{HttpState, basic_auth, body, member_routes};
+use crate::engine::WrittenKeys;
 use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
-use crate::http_history::{Fill, HttpHistory, WrittenKeys, probe_of_right};
+use crate::http_history::{Fill, HttpHistory, probe_of_right};
 
 /// Answers a request to etcd's v2 API.
 pub(super) async fn v2(
     client: InProcessClient,
+    state: &Arc<HttpState>,
     request: Request<DrainedBody>,
 ) -> Response<ReplyBody> {
     let engine = client.engine().clone();
-    let Some(statistics) = &engine.v2 else {
+    let Some(statistics) = &state.v2 else {
         return reply::page(ferrod_http::reply::not_found());
     };
     let is_for_members = member_routes::contain(request.uri().path());
@@ -47,7 +49,7 @@ pub(super) async fn v2(
     };
     match body::read(&client, request, bytes_max).await {
         Ok(request) => {
-            let calls = KeyCalls::new(client, request.headers()).await;
+            let calls = KeyCalls::new(client, state, request.headers()).await;
             let response = ferrod_keys::v2::answer(&calls, statistics, request).await;
             match is_for_members {
                 true => member_routes::with_short_message(response).map(reply_body),
@@ -61,12 +63,13 @@ pub(super) async fn v2(
 /// Answers a request for a value as it is.
 pub(super) async fn kv(
     client: InProcessClient,
+    state: &Arc<HttpState>,
     request: Request<DrainedBody>,
 ) -> Response<ReplyBody> {
     let bytes_max = client.engine().limits.message_bytes_max();
     match body::read(&client, request, bytes_max).await {
         Ok(request) => {
-            let calls = KeyCalls::new(client, request.headers()).await;
+            let calls = KeyCalls::new(client, state, request.headers()).await;
             let response = ferrod_keys::kv::answer(&calls, request).await;
             response.map(reply_body)
         }
@@ -85,15 +88,17 @@ fn reply_body(body: HttpBody) -> ReplyBody {
 #[derive(Clone)]
 struct KeyCalls {
     client: InProcessClient,
+    history: Arc<HttpHistory>,
     /// The error if the name and the password in them give no token.
     headers: Result<Arc<HeaderMap>, Status>,
 }
 
 impl KeyCalls {
-    async fn new(client: InProcessClient, headers: &HeaderMap) -> KeyCalls {
-        let headers = basic_auth::with_token(&client, headers).await;
+    async fn new(client: InProcessClient, state: &HttpState, headers: &HeaderMap) -> KeyCalls {
+        let headers = basic_auth::with_token(&client, &state.basic_tokens, headers).await;
         KeyCalls {
             client,
+            history: state.history.clone(),
             headers: headers.map(Arc::new),
         }
     }
@@ -132,6 +137,7 @@ impl V3Calls for KeyCalls {
     fn tentative(&self) -> KeyCalls {
         KeyCalls {
             client: self.client.tentative(),
+            history: self.history.clone(),
             headers: self.headers.clone(),
         }
     }
@@ -146,7 +152,7 @@ impl V3Calls for KeyCalls {
 
     async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, CallError> {
         let engine = self.client.engine();
-        let (history, written) = (&engine.http_history, WrittenKeys::of(&request));
+        let (history, written) = (&self.history, WrittenKeys::of(&request));
         let fill = HttpHistory::fill(engine, txn_cost(&request));
         if fill > Fill::Low
             && let Some(WrittenKeys::One(key) | WrittenKeys::Prefix(key)) = written.first()
@@ -192,8 +198,7 @@ impl V3Calls for KeyCalls {
         if HttpHistory::fill(engine, LEASE_COST_BYTES) > Fill::Low
             && self.tentative().check_right(key).await.is_ok()
         {
-            let history = &engine.http_history;
-            history.make_room(engine, LEASE_COST_BYTES).await;
+            self.history.make_room(engine, LEASE_COST_BYTES).await;
         }
     }
 

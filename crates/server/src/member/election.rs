@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use ferrod_config::RaftConfig;
 use ferrod_gotext::GoDuration;
+use ferrod_peer::PeerDirectory;
 
 use crate::engine::Engine;
 
@@ -16,7 +17,12 @@ const LOOK_PAUSE: Duration = Duration::from_millis(50);
 
 /// Skips most of the first election timeout as soon as this member is connected to two others. If
 /// that takes too long, nothing is skipped.
-pub(super) async fn hasten_first(engine: Arc<Engine>, raft: RaftConfig, members_count: usize) {
+pub(super) async fn hasten_first(
+    engine: Arc<Engine>,
+    directory: Arc<PeerDirectory>,
+    raft: RaftConfig,
+    members_count: usize,
+) {
     if members_count == 1 {
         let ticks = raft.election_ticks.saturating_sub(1);
         tracing::info!(
@@ -41,7 +47,7 @@ pub(super) async fn hasten_first(engine: Arc<Engine>, raft: RaftConfig, members_
         "election-ticks" = raft.election_ticks,
         "starting initial election tick advance"
     );
-    let connected = tokio::time::timeout(raft.read_timeout, two_peers(&engine)).await;
+    let connected = tokio::time::timeout(raft.read_timeout, two_peers(&directory)).await;
     let Ok(active) = connected else { return };
     let ticks = raft.election_ticks.saturating_sub(2);
     tracing::info!(
@@ -57,9 +63,9 @@ pub(super) async fn hasten_first(engine: Arc<Engine>, raft: RaftConfig, members_
 }
 
 /// Waits until at least two peers are connected, and returns their number.
-async fn two_peers(engine: &Engine) -> usize {
+async fn two_peers(directory: &PeerDirectory) -> usize {
     loop {
-        let peers = engine.peers.all();
+        let peers = directory.all();
         let active = peers.iter().filter(|peer| peer.active_since().is_some());
         let count = active.count();
         if count > 1 {

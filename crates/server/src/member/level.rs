@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_node::{MemberId, Role, Term};
+use ferrod_peer::PeerDirectory;
 use ferrod_recovery::level_file;
 use ferrod_store::ClusterLevel;
 
@@ -21,6 +22,7 @@ const FAILURE_PAUSE: Duration = Duration::from_secs(5);
 /// Follows the level of the cluster.
 pub(super) struct LevelKeeper {
     engine: Arc<Engine>,
+    directory: Arc<PeerDirectory>,
     member_dir: PathBuf,
     /// The level in the directory; `None` before the first check.
     recorded: Option<ClusterLevel>,
@@ -30,7 +32,11 @@ pub(super) struct LevelKeeper {
 
 impl LevelKeeper {
     /// Records the level with which the member starts.
-    pub(super) fn new(engine: Arc<Engine>, member_dir: PathBuf) -> LevelKeeper {
+    pub(super) fn new(
+        engine: Arc<Engine>,
+        directory: Arc<PeerDirectory>,
+        member_dir: PathBuf,
+    ) -> LevelKeeper {
         engine
             .metrics
             .server
@@ -38,6 +44,7 @@ impl LevelKeeper {
             .set(ClusterLevel::SUPPORTED.0.into());
         let mut keeper = LevelKeeper {
             engine,
+            directory,
             member_dir,
             recorded: None,
             holding: Vec::new(),
@@ -86,8 +93,8 @@ impl LevelKeeper {
     fn next_level(&mut self) -> Option<ClusterLevel> {
         let (engine, level) = (&self.engine, self.engine.cluster.level());
         let offer = |id: &u64| match MemberId(*id) {
-            member if member == engine.member => Some((member, engine.peers.offered_level())),
-            member => Some((member, engine.peers.get(member)?.offered_level()?)),
+            member if member == engine.member => Some((member, self.directory.offered_level())),
+            member => Some((member, self.directory.get(member)?.offered_level()?)),
         };
         let cluster = engine.cluster.load();
         let offers: Vec<_> = cluster
@@ -136,7 +143,7 @@ impl LevelKeeper {
             tracing::warn!(%error, "failed to record the cluster level in the data directory");
             return false;
         }
-        let offered = self.engine.peers.offered_level();
+        let offered = self.directory.offered_level();
         if offered < level {
             tracing::warn!(
                 "cluster-level" = level.0,

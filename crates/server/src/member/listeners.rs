@@ -18,6 +18,7 @@ use super::recovery::unavailable;
 use super::security::{self, PeerTls};
 use crate::engine::Engine;
 use crate::error::Error;
+use crate::http_api::HttpState;
 use crate::probe::MemberProbe;
 use crate::serve::{ConnectionServer, ListenerKind, Runtimes, accept_all};
 
@@ -128,6 +129,7 @@ pub(super) struct ClientListeners<'m> {
     config: &'m Config,
     listeners: Listeners,
     pages: Arc<Pages<MemberProbe>>,
+    state: Arc<HttpState>,
     runtimes: Arc<Runtimes>,
     stopping: watch::Receiver<bool>,
     accepting: JoinSet<io::Result<()>>,
@@ -151,6 +153,7 @@ impl<'m> ClientListeners<'m> {
         config: &'m Config,
         listeners: Listeners,
         engine: &Arc<Engine>,
+        state: Arc<HttpState>,
         runtimes: Arc<Runtimes>,
         stopping: watch::Receiver<bool>,
     ) -> ClientListeners<'m> {
@@ -162,6 +165,7 @@ impl<'m> ClientListeners<'m> {
             config,
             listeners,
             pages: Arc::new(pages),
+            state,
             runtimes,
             stopping,
             accepting: JoinSet::new(),
@@ -218,8 +222,8 @@ impl<'m> ClientListeners<'m> {
             let tls = self.listeners.tls.clone().filter(|_| listener.is_secure);
             // The other connections are for clients that have finished their handshake.
             let handshakes = tls.map(|tls| Handshakes::new(tls, limit.size() / 2, "client"));
-            let pages = self.pages.clone();
-            let serving = ConnectionServer::new(self.config, pages, kind, handshakes);
+            let (pages, state) = (self.pages.clone(), self.state.clone());
+            let serving = ConnectionServer::new(self.config, pages, state, kind, handshakes);
             let serving = match listener.is_mixed {
                 true => serving.or_plain(),
                 false => serving,

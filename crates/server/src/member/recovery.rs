@@ -189,11 +189,12 @@ fn begin_log(config: &Config, dir: &DataDir, plan: &ReplacementPlan) -> Result<(
 ///
 /// # Errors
 /// If the marker cannot be removed.
-pub(super) async fn wait_until_caught_up(engine: &Engine, config: &Config) -> Result<(), Error> {
+pub(super) async fn wait_until_caught_up(opened: &Opened, config: &Config) -> Result<(), Error> {
+    let engine = &opened.engine;
     let mut polls = 0_u32;
     while engine.node.status().recovering {
         if polls.is_multiple_of(POLLS_PER_REPORT) {
-            report_log_end(engine).await;
+            report_log_end(opened).await;
         }
         polls = polls.wrapping_add(1);
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -216,15 +217,16 @@ pub(super) fn finish(engine: &Engine) {
 /// Tells all other members how far the log of this member goes, because the leader may assume that
 /// it goes further. A new leader may answer with a lower index than an earlier one, and the
 /// recovery then ends sooner.
-async fn report_log_end(engine: &Engine) {
+async fn report_log_end(opened: &Opened) {
+    let engine = &opened.engine;
     let (local, last) = (engine.member.0, engine.node.status().last.0);
-    let requests = engine.peers.all().into_iter().map(|peer| async move {
+    let requests = opened.directory().all().into_iter().map(|peer| async move {
         let content = peer_request::Content::Recover(RecoverRequest {
             member: local,
             last,
         });
         let cluster = ClusterId(engine.cluster_id.0);
-        let (dialer, urls) = (engine.leader_client.dialer(), peer.urls());
+        let (dialer, urls) = (opened.dialer(), peer.urls());
         dialer
             .request(cluster, peer.id(), &urls, content, ANSWER_TIMEOUT)
             .await

@@ -22,11 +22,11 @@ use super::signals::Signals;
 use super::upkeep;
 use super::versions::VersionMonitor;
 use super::{Ended, announce, election, supervisor};
-use crate::backup;
+use crate::backup::{self, HeldCalls};
 use crate::corruption_check::{self, CorruptionChecker, SummaryComparison};
 use crate::dashboard;
-use crate::engine::Engine;
 use crate::error::Error;
+use crate::http_api::HttpState;
 use crate::long_reads::LongReads;
 use crate::serve::Runtimes;
 use crate::worker::Worker;
@@ -72,17 +72,23 @@ impl<'m> RunningMember<'m> {
             opened.newcomer().origin(),
             ahead,
         ));
-        let mut upkeep = upkeep::start(&opened.engine, &checker, config, inboxes);
+        let http = Arc::new(HttpState::new(config, opened.engine.clock.wall()));
+        let mut upkeep = upkeep::start(&opened.engine, &checker, &http.history, config, inboxes);
         let handshakes = listeners.peer_handshakes();
         let peers = opened.talk(listeners.take_peer(), handshakes)?;
-        let hasten =
-            election::hasten_first(opened.engine.clone(), config.raft.clone(), members_count);
+        let hasten = election::hasten_first(
+            opened.engine.clone(),
+            opened.directory().clone(),
+            config.raft.clone(),
+            members_count,
+        );
         upkeep.spawn(hasten.boxed());
         upkeep.spawn(dashboard::keep_time(opened.engine.clone(), listeners.server_tls()).boxed());
         let mut client_listeners = ClientListeners::new(
             config,
             listeners,
             &opened.engine,
+            http,
             runtimes.clone(),
             stopping,
         );
@@ -114,7 +120,11 @@ impl<'m> RunningMember<'m> {
         if engine.recovery.is_recovering() {
             self.client_listeners.open_for_clients();
         }
-        let mut level = LevelKeeper::new(engine.clone(), self.config.member_dir());
+        let mut level = LevelKeeper::new(
+            engine.clone(),
+            self.opened.directory().clone(),
+            self.config.member_dir(),
+        );
         let coming_up = async {
             let summaries = tokio::select! {
                 up = come_up(&self.opened, &self.checker, self.config, self.had_data) => up?,
@@ -131,14 +141,14 @@ impl<'m> RunningMember<'m> {
                 up = &mut coming_up => break up?,
                 () = backup::stranded(engine), if may_strand => {
                     may_strand = false;
-                    engine.held_calls.hold();
+                    self.opened.services.held_calls.hold();
                     self.client_listeners.open_for_backups();
                 }
                 ended = self.ends.first(&mut self.client_listeners) => return ended,
             }
         };
         drop(coming_up);
-        engine.held_calls.release();
+        self.opened.services.held_calls.release();
         self.upkeep.spawn(summaries.run().boxed());
         self.upkeep.spawn(level.run().boxed());
         if self.had_data {
@@ -172,7 +182,7 @@ impl<'m> RunningMember<'m> {
         // This fails only if all runtimes have ended.
         let _ended = self.stop.send(true);
         stop_runtimes(self.runtimes).await;
-        write_call_records(&self.opened.engine).await;
+        self.opened.services.write_call_records().await;
         // The last responses of this member and of others may depend on these tasks.
         drop(self.upkeep);
         let cluster = self.opened.engine.cluster.clone();
@@ -194,20 +204,21 @@ async fn come_up(
     had_data: bool,
 ) -> Result<SummaryComparison, Error> {
     let engine = &opened.engine;
+    let held_calls = &opened.services.held_calls;
     let recovers = engine.recovery.is_recovering();
     let member_dir = config.member_dir();
     let is_unconfirmed = unconfirmed::is_marked(&member_dir);
     if is_unconfirmed {
-        engine.held_calls.note_unconfirmed();
+        held_calls.note_unconfirmed();
     }
     if recovers {
-        recovery::wait_until_caught_up(engine, config).await?;
+        recovery::wait_until_caught_up(opened, config).await?;
     }
     first_start::wait_until_accepted(opened, &member_dir).await?;
     announce::publish(engine, config).await;
     let mut summaries = SummaryComparison::new(checker.clone());
     let is_new = recovers || !had_data || is_unconfirmed;
-    let on_behind = |ahead: &_| note_behind(engine, &member_dir, ahead);
+    let on_behind = |ahead: &_| note_behind(held_calls, &member_dir, ahead);
     summaries.pass(is_new, on_behind).await;
     if is_unconfirmed {
         checker.check_against_leader().await;
@@ -225,8 +236,8 @@ async fn come_up(
 }
 
 /// Remembers which members are ahead, so that a restart without them does not let this one serve.
-fn note_behind(engine: &Engine, member_dir: &Path, ahead: &BTreeSet<u64>) {
-    engine.held_calls.note_unconfirmed();
+fn note_behind(held_calls: &HeldCalls, member_dir: &Path, ahead: &BTreeSet<u64>) {
+    held_calls.note_unconfirmed();
     // A member must be able to start on a full disk.
     if let Err(error) = unconfirmed::mark_behind(member_dir, ahead) {
         tracing::warn!(%error, "failed to note that this member may lack data");
@@ -290,6 +301,7 @@ fn start_runtimes(
         let watch_streams = WatchStreams::new(views, completions.clone(), limits);
         Arc::new(Worker::new(
             opened.engine.clone(),
+            opened.services.clone(),
             completions.clone(),
             watch_streams,
             long_reads.clone(),
@@ -301,17 +313,6 @@ fn start_runtimes(
     runtimes
         .map(Arc::new)
         .map_err(|source| Error::system("start the runtimes", source))
-}
-
-/// Waits until the spans and the audit records of the last calls are written.
-async fn write_call_records(engine: &Engine) {
-    if let Some(tracer) = &engine.tracer {
-        tracer.flush().await;
-    }
-    if let Some(audit_log) = engine.audit_log.clone() {
-        // A panic is already logged.
-        let _ = tokio::task::spawn_blocking(move || audit_log.flush()).await;
-    }
 }
 
 /// Waits for the runtimes without blocking this one, because their last responses may depend on it.

@@ -23,6 +23,7 @@ use crate::corruption_check::{self, CorruptionChecker};
 use crate::dashboard;
 use crate::engine::{Engine, ForwardedRenewal, forward_renewals};
 use crate::grpc::credentials::CallCredentials;
+use crate::http_history::HttpHistory;
 use crate::spans::{self, SpanQueue};
 
 /// Precision of the timeouts of requests.
@@ -44,6 +45,7 @@ pub(super) struct Inboxes {
 pub(super) fn start(
     engine: &Arc<Engine>,
     checker: &Arc<CorruptionChecker>,
+    history: &Arc<HttpHistory>,
     config: &Config,
     inboxes: Inboxes,
 ) -> JoinSet<()> {
@@ -52,11 +54,19 @@ pub(super) fn start(
     tasks.spawn(leases::expire(engine.clone()).boxed());
     tasks.spawn(watch_descriptors().boxed());
     tasks.spawn(forward_renewals(engine.clone(), inboxes.renewals).boxed());
-    tasks.spawn(answer_requests(engine.clone(), checker.clone(), inboxes.requests).boxed());
+    tasks.spawn(
+        answer_requests(
+            engine.clone(),
+            checker.clone(),
+            history.clone(),
+            inboxes.requests,
+        )
+        .boxed(),
+    );
     tasks.spawn(auto_compaction::run(engine.clone(), config.compaction.auto).boxed());
     let has_retention = !matches!(config.compaction.auto, AutoCompaction::Off);
-    tasks.spawn(http_compaction::run(engine.clone(), has_retention).boxed());
-    tasks.spawn(http_compaction::keep_names(engine.clone(), config.member_dir()).boxed());
+    tasks.spawn(http_compaction::run(engine.clone(), history.clone(), has_retention).boxed());
+    tasks.spawn(http_compaction::keep_names(history.clone(), config.member_dir()).boxed());
     tasks.spawn(tokens::run(engine.clone()).boxed());
     tasks.spawn(backup::run(engine.clone(), config.backups.clone()).boxed());
     tasks.spawn(corruption_check::compare(checker.clone(), config.checks).boxed());
@@ -100,16 +110,22 @@ async fn end_waits(engine: Arc<Engine>) {
 async fn answer_requests(
     engine: Arc<Engine>,
     checker: Arc<CorruptionChecker>,
+    history: Arc<HttpHistory>,
     mut requests: mpsc::Receiver<ReceivedRequest>,
 ) {
     let mut answering = JoinSet::new();
     while let Some(request) = requests.recv().await {
         while answering.try_join_next().is_some() {}
-        answering.spawn(answer(engine.clone(), checker.clone(), request).boxed());
+        answering.spawn(answer(engine.clone(), checker.clone(), history.clone(), request).boxed());
     }
 }
 
-async fn answer(engine: Arc<Engine>, checker: Arc<CorruptionChecker>, request: ReceivedRequest) {
+async fn answer(
+    engine: Arc<Engine>,
+    checker: Arc<CorruptionChecker>,
+    history: Arc<HttpHistory>,
+    request: ReceivedRequest,
+) {
     let timeout = Some(engine.limits.request_timeout);
     // The caller may not wait any more.
     match request {
@@ -123,7 +139,7 @@ async fn answer(engine: Arc<Engine>, checker: Arc<CorruptionChecker>, request: R
                     engine.answer_times_to_live(request).await
                 }
                 peer_request::Content::HttpNames(_) => {
-                    Ok(http_compaction::answer_names_request(&engine))
+                    Ok(http_compaction::answer_names_request(&history))
                 }
                 peer_request::Content::Promote(request) => engine.answer_promotion(request).await,
                 peer_request::Content::Recover(request) => {

@@ -28,7 +28,7 @@ use crate::grpc::dispatch;
 use crate::grpc::in_process::InProcessClient;
 use crate::grpc::reply::{self, ReplyBody};
 use crate::http_api::web_socket::{self, SessionSlot};
-use crate::http_api::{self, ByDefault, Interfaces, Origins};
+use crate::http_api::{self, ByDefault, HttpState, Interfaces, Origins};
 use crate::probe::MemberProbe;
 use crate::unsent::Room;
 use crate::worker::Worker;
@@ -83,6 +83,7 @@ struct AcceptedSocket {
 pub(crate) struct ConnectionServer {
     http: auto::Builder<InlineExecutor>,
     pages: Arc<Pages<MemberProbe>>,
+    state: Arc<HttpState>,
     kind: ListenerKind,
     interfaces: Interfaces,
     origins: Origins,
@@ -104,6 +105,7 @@ impl ConnectionServer {
     pub(crate) fn new(
         config: &Config,
         pages: Arc<Pages<MemberProbe>>,
+        state: Arc<HttpState>,
         kind: ListenerKind,
         handshakes: Option<Handshakes>,
     ) -> ConnectionServer {
@@ -120,6 +122,7 @@ impl ConnectionServer {
         ConnectionServer {
             http: connections.http(),
             pages,
+            state,
             kind,
             interfaces: Interfaces::new(config),
             origins: Origins::new(config.named_origins()),
@@ -337,7 +340,7 @@ impl ConnectionServer {
             return web_socket::accept(calls, request, &client.session);
         }
         let version = request.version();
-        let mut response = http_api::answer(calls, request).await;
+        let mut response = http_api::answer(calls, &self.state, request).await;
         if foreign_pages.is_none_or(|pages| self.origins.admits_any(pages)) {
             cors.add_to(&mut response);
         }

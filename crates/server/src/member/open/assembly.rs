@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use ferrod_auth::TokenProvider;
 use ferrod_config::ids::ClusterId;
 use ferrod_config::version;
 use ferrod_config::{Config, Gate};
 use ferrod_env::{Clock, Random, RealRandom};
-use ferrod_keys::v2::V2Statistics;
 use ferrod_metrics::Metrics;
+use ferrod_mvcc::Views;
 use ferrod_mvcc::backend::Backend;
-use ferrod_mvcc::{Flusher, Views};
 use ferrod_node::{LogIndex, MemberId, Node, NodeHandle, NodeParts, Timing, is_newcomer};
 use ferrod_peer::{
     Heartbeats, LeaderClient, LocalIncarnation, Newcomer, PeerContext, PeerDialer, PeerDirectory,
@@ -24,24 +23,20 @@ use ferrod_replica::{
     StorageQuota,
 };
 use ferrod_store::{ClusterLevel, ClusterView, SharedLeases, Store};
-use tokio::sync::{Notify, Semaphore, mpsc, watch};
+use tokio::sync::{Notify, mpsc, watch};
 
 use super::{Opened, Stored, settings, users};
 use crate::audit::AuditLog;
 use crate::backup;
+use crate::call_services::CallServices;
 use crate::corruption_check;
-use crate::dashboard::MemberReports;
-use crate::engine::{
-    CompactionWork, Engine, FlushLoop, NodeObserver, RenewalQueue, flush_bytes_range,
-};
+use crate::engine::{Engine, FlushLoop, NodeObserver, RenewalQueue};
 use crate::error::Error;
-use crate::grpc::ServingState;
-use crate::http_api::BasicTokens;
-use crate::http_history::HttpHistory;
 use crate::member::recovery::{OpenError, RecoveringStart, of_node};
 use crate::member::upkeep::Inboxes;
 use crate::password_work::PasswordWork;
 use crate::request_ids::RequestIds;
+use crate::serving::ServingState;
 use crate::spans::{SpanQueue, Tracer};
 
 /// Creates all parts of a member and starts their threads.
@@ -115,11 +110,6 @@ pub(super) fn start(
         clock: shared.clock.clone(),
     })
     .map_err(|source| of_node("start the log", source))?;
-    let flush = shared.flush_loop(config, flusher, node.handle());
-    let flush = std::thread::Builder::new()
-        .name("flush".to_owned())
-        .spawn(move || flush.run())
-        .map_err(no_thread)?;
     let (clock, recovery) = (shared.clock.clone(), shared.recovery.clone());
     let hashing = corruption_check::start_hashing(&shared.views, clock, recovery);
     let hashing = hashing.map_err(no_thread)?;
@@ -134,18 +124,25 @@ pub(super) fn start(
     let (renewals, renewals_inbox) = RenewalQueue::new();
     let (tracer, spans) = shared.tracer(config, random).unzip();
     let passwords = users::passwords(config)?;
-    let calls = CallServices {
-        password_work: PasswordWork::new(passwords, runtimes, config.request_timeout()),
-        audit_log: audit_log.map(Arc::new),
-        tracer: tracer.map(Arc::new),
+    let services = CallServices::new(
+        PasswordWork::new(passwords, runtimes, config.request_timeout()),
         held_calls,
-        random,
-    };
+        audit_log,
+        tracer,
+        ServingState::new(config.gates.is_enabled(Gate::StopGRPCServiceOnDefrag)),
+    );
     let ids = RequestIds::new(shared.member, millis);
-    let engine = shared.engine(config, node.handle(), renewals, ids, dialer, calls);
+    let fatal = shared.fatal.clone();
+    let engine = shared.engine(config, node.handle(), renewals, ids, dialer, random);
     let engine = Arc::new(engine);
+    let flush = FlushLoop::new(&engine, flusher, config.compaction.sleep_interval, fatal);
+    let flush = std::thread::Builder::new()
+        .name("flush".to_owned())
+        .spawn(move || flush.run())
+        .map_err(no_thread)?;
     Ok(Opened {
         engine,
+        services: Arc::new(services),
         completion_queues,
         summaries,
         node,
@@ -172,15 +169,6 @@ struct StartRecords {
     committed_at_start: LogIndex,
     incarnation: Arc<LocalIncarnation>,
     peer_incarnations: PeerIncarnations,
-}
-
-/// Everything that calls need in addition to the key space.
-struct CallServices {
-    password_work: PasswordWork,
-    audit_log: Option<Arc<AuditLog>>,
-    tracer: Option<Arc<Tracer>>,
-    held_calls: backup::HeldCalls,
-    random: RealRandom,
 }
 
 /// State that the parts of a member share.
@@ -327,24 +315,6 @@ impl SharedParts {
         }
     }
 
-    fn flush_loop(&self, config: &Config, flusher: Flusher, node: &NodeHandle) -> FlushLoop {
-        FlushLoop {
-            flusher,
-            fixed_pause: config.compaction.sleep_interval,
-            flush_bytes: flush_bytes_range(config.storage.quota.bytes()),
-            deletes_from: Duration::ZERO,
-            last_flush: Duration::ZERO,
-            compaction: CompactionWork::default(),
-            disk_full: self.disk_full.clone(),
-            node: node.clone(),
-            clock: self.clock.clone(),
-            metrics: self.metrics.clone(),
-            fatal: self.fatal.clone(),
-            recovery: self.recovery.clone(),
-            compacted: self.compacted.clone(),
-        }
-    }
-
     fn peers(
         &self,
         config: &Config,
@@ -389,7 +359,7 @@ impl SharedParts {
         renewals: RenewalQueue,
         ids: RequestIds,
         dialer: &PeerDialer,
-        calls: CallServices,
+        random: RealRandom,
     ) -> Engine {
         let leader_client = LeaderClient::new(
             self.cluster_id,
@@ -397,7 +367,6 @@ impl SharedParts {
             dialer.clone(),
             config.request_timeout(),
         );
-        let started = self.clock.wall();
         Engine {
             cluster_id: self.cluster_id,
             member: self.member,
@@ -415,31 +384,20 @@ impl SharedParts {
             leases: self.leases,
             lessor: self.lessor,
             tokens: self.tokens,
-            password_work: calls.password_work,
             pending_requests: self.pending_requests,
             conf_changes: self.conf_changes,
-            peers: self.directory,
+            peers: Arc::new(leader_client),
             renewals,
-            leader_client,
             learner: self.learner,
             read_index: self.read_index,
             ids: Arc::new(ids),
-            random: calls.random,
+            random,
             quota_exceeded: self.quota_exceeded,
             raising_no_space: tokio::sync::Mutex::default(),
             disk_full: self.disk_full,
             compacted: self.compacted,
-            backup_permits: Arc::new(Semaphore::new(backup::SENT_MAX)),
-            held_calls: calls.held_calls,
             metrics: self.metrics,
-            audit_log: calls.audit_log,
-            tracer: calls.tracer,
             recovery: self.recovery,
-            serving: ServingState::new(config.gates.is_enabled(Gate::StopGRPCServiceOnDefrag)),
-            v2: config.web.v2.then(|| V2Statistics::new(started)),
-            basic_tokens: BasicTokens::default(),
-            http_history: HttpHistory::default(),
-            reports: MemberReports::default(),
         }
     }
 }

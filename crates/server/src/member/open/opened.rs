@@ -6,11 +6,12 @@ use std::thread::JoinHandle;
 use ferrod_http::listener::BoundListener;
 use ferrod_node::{LogIndex, Node};
 use ferrod_peer::{
-    Newcomer, PeerContext, PeerDialer, PeerHandshakes, PeerThread, SchedulerCommand,
+    Newcomer, PeerContext, PeerDialer, PeerDirectory, PeerHandshakes, PeerThread, SchedulerCommand,
 };
 use ferrod_replica::{CompletionQueue, Replica, StartSummaries};
 use tokio::sync::{mpsc, watch};
 
+use crate::call_services::CallServices;
 use crate::engine::Engine;
 use crate::error::Error;
 use crate::member::upkeep::Inboxes;
@@ -18,6 +19,7 @@ use crate::member::upkeep::Inboxes;
 /// A member whose log runs.
 pub(in super::super) struct Opened {
     pub(in super::super) engine: Arc<Engine>,
+    pub(in super::super) services: Arc<CallServices>,
     /// One for each runtime.
     pub(in super::super) completion_queues: Vec<Arc<CompletionQueue>>,
     pub(in super::super) summaries: Arc<StartSummaries>,
@@ -60,6 +62,11 @@ impl Opened {
     /// The commit index when the member started.
     pub(in super::super) fn committed_at_start(&self) -> LogIndex {
         self.peers.committed_at_start
+    }
+
+    /// The other members and their connections.
+    pub(in super::super) fn directory(&self) -> &Arc<PeerDirectory> {
+        &self.peers.directory
     }
 
     /// Opens connections to the other members.

@@ -8,7 +8,6 @@ use std::time::Duration;
 use ferrod_lease::{LeaseId, dated};
 use ferrod_mvcc::{Budget, ChangeRef, KeyValue};
 use ferrod_node::MemberId;
-use ferrod_peer::{LeaderClient, RequestError};
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::alarm_request::AlarmAction;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
@@ -18,9 +17,10 @@ use ferrod_proto::peer::{
 };
 use ferrod_recovery::{Contents, StateFile};
 use ferrod_replica::CompletionQueue;
+use ferrod_requests::RequestError;
 
 use crate::engine::Engine;
-use crate::http_history::{Fill, HttpNames};
+use crate::http_history::{Fill, HttpHistory, HttpNames};
 
 const FILE: StateFile = StateFile::named("http-keys");
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -37,8 +37,8 @@ const SLICE: Budget = Budget {
 };
 
 /// Reads the names of earlier starts, and then writes them when they have changed. Never returns.
-pub(super) async fn keep_names(engine: Arc<Engine>, member_dir: PathBuf) {
-    let names = &engine.http_history.names;
+pub(super) async fn keep_names(history: Arc<HttpHistory>, member_dir: PathBuf) {
+    let names = &history.names;
     // Without the names, less is compacted.
     if let Ok(Contents::Valid(stored)) = FILE.read::<HttpNames>(&member_dir) {
         names.lock().add_all(&stored);
@@ -60,8 +60,8 @@ pub(super) async fn keep_names(engine: Arc<Engine>, member_dir: PathBuf) {
 }
 
 /// Answers another member that is about to compact.
-pub(super) fn answer_names_request(engine: &Engine) -> PeerResponse {
-    let json = serde_json::to_vec(&*engine.http_history.names.lock());
+pub(super) fn answer_names_request(history: &HttpHistory) -> PeerResponse {
+    let json = serde_json::to_vec(&*history.names.lock());
     let json = json.expect("all names are strings").into();
     PeerResponse {
         content: Some(peer_response::Content::HttpNames(HttpNamesResponse {
@@ -72,11 +72,11 @@ pub(super) fn answer_names_request(engine: &Engine) -> PeerResponse {
 
 /// Does a round whenever a writer asks for one. With a retention that the operator has chosen,
 /// clients can count on that, and nothing is compacted here. Never returns.
-pub(super) async fn run(engine: Arc<Engine>, has_retention: bool) {
-    let history = &engine.http_history;
+pub(super) async fn run(engine: Arc<Engine>, history: Arc<HttpHistory>, has_retention: bool) {
     let quota = engine.limits.quota_bytes.filter(|_| !has_retention);
     let mut compactor = quota.map(|quota| HttpCompactor {
         engine: engine.clone(),
+        history: history.clone(),
         quota,
         floor: 0,
         has_compacted: false,
@@ -98,6 +98,7 @@ pub(super) async fn run(engine: Arc<Engine>, has_retention: bool) {
 
 struct HttpCompactor {
     engine: Arc<Engine>,
+    history: Arc<HttpHistory>,
     quota: u64,
     /// The lowest size of the store since the last compaction.
     floor: u64,
@@ -176,14 +177,14 @@ impl HttpCompactor {
         let asked: Vec<_> = others.map(|id| names_of(engine, id)).collect();
         let answers = futures_util::future::join_all(asked).await;
         for names in answers.into_iter().flatten() {
-            engine.http_history.names.lock().add_all(&names);
+            self.history.names.lock().add_all(&names);
         }
     }
 
     /// Compacts up to a third of the history, and waits for the room. Returns whether it has.
     async fn compact_oldest(&mut self) -> bool {
-        let engine = self.engine.clone();
-        let plan = tokio::task::spawn_blocking(move || plan(&engine)).await;
+        let (engine, history) = (self.engine.clone(), self.history.clone());
+        let plan = tokio::task::spawn_blocking(move || plan(&engine, &history)).await;
         let Plan { revision, obstacle } = plan.unwrap_or_default();
         let Some(revision) = revision else {
             let now = self.engine.clock.now();
@@ -238,9 +239,8 @@ impl HttpCompactor {
 
 async fn names_of(engine: &Engine, id: MemberId) -> Option<HttpNames> {
     // A member that is not connected would only cost the timeout.
-    engine.peers.get(id)?.active_since()?;
-    let (directory, dialer) = (engine.peers.clone(), engine.leader_client.dialer().clone());
-    let client = LeaderClient::new(engine.cluster_id, directory, dialer, PEER_TIMEOUT);
+    engine.peers.active_since(id)?;
+    let client = engine.peers.with_own_connection(PEER_TIMEOUT);
     let request = peer_request::Content::HttpNames(HttpNamesRequest {});
     match client.call(id, request).await.ok()?.content? {
         peer_response::Content::HttpNames(found) => serde_json::from_slice(&found.json).ok(),
@@ -249,7 +249,7 @@ async fn names_of(engine: &Engine, id: MemberId) -> Option<HttpNames> {
 }
 
 /// Reads the oldest third of the history, and more if no version is superseded in it.
-fn plan(engine: &Engine) -> Plan {
+fn plan(engine: &Engine, history: &HttpHistory) -> Plan {
     let mut reader = engine.views.reader();
     let view = reader.view();
     let mut next = view.compacted().max(0) + 1;
@@ -260,7 +260,7 @@ fn plan(engine: &Engine) -> Plan {
         let mut visit = |change: ChangeRef<'_>| {
             let main = change.revision.main;
             has_ended |= main > third && plan.revision.is_some_and(|revision| revision < main);
-            match supersedes(engine, &change).filter(|_| !has_ended) {
+            match supersedes(history, &change).filter(|_| !has_ended) {
                 None => {}
                 Some(Superseded::OfHttp) if plan.revision == Some(main) => {}
                 Some(Superseded::OfHttp) => earlier = plan.revision.replace(main),
@@ -291,9 +291,9 @@ enum Superseded {
 }
 
 /// Returns `None` for a change that creates a key.
-fn supersedes(engine: &Engine, change: &ChangeRef<'_>) -> Option<Superseded> {
+fn supersedes(history: &HttpHistory, change: &ChangeRef<'_>) -> Option<Superseded> {
     let row = KeyValue::decode(change.encoded).filter(|_| !change.tombstone);
-    let mut names = engine.http_history.names.lock();
+    let mut names = history.names.lock();
     if let Some(row) = row {
         // After a migration or a restore, such a key can expire without any request.
         if dated::is_dated(LeaseId(row.lease)) {

@@ -14,12 +14,15 @@ use ferrod_store::{Member, Members};
 const HEALTHY_AFTER: Duration = Duration::from_secs(5);
 
 /// What this member knows about the others at one moment.
-pub(crate) struct Reachable<'a> {
-    pub(crate) members: &'a Members,
-    pub(crate) local: MemberId,
+pub struct Reachable<'a> {
+    /// The applied membership.
+    pub members: &'a Members,
+    /// This member.
+    pub local: MemberId,
     /// The time since which this member is connected to a peer.
-    pub(crate) connected_since: &'a dyn Fn(MemberId) -> Option<Duration>,
-    pub(crate) now: Duration,
+    pub connected_since: &'a dyn Fn(MemberId) -> Option<Duration>,
+    /// The time on the clock of `connected_since`.
+    pub now: Duration,
 }
 
 impl Reachable<'_> {
@@ -27,7 +30,7 @@ impl Reachable<'_> {
     ///
     /// # Errors
     /// `not enough started members`, `unhealthy cluster`.
-    pub(crate) fn check_add(&self, is_learner: bool) -> Result<(), ApiError> {
+    pub fn check_add(&self, is_learner: bool) -> Result<(), ApiError> {
         let voters = self.voters().count();
         if !is_learner {
             self.check_growth()?;
@@ -63,7 +66,7 @@ impl Reachable<'_> {
     ///
     /// # Errors
     /// `not enough started members`, `learner not ready`, `unhealthy cluster`.
-    pub(crate) fn check_promote(&self, learner: MemberId) -> Result<(), ApiError> {
+    pub fn check_promote(&self, learner: MemberId) -> Result<(), ApiError> {
         let voters = self.voters().count() + 1;
         if self.started() < voters / 2 {
             self.refuse_for_started("rejecting member promote request; not enough healthy members");
@@ -90,7 +93,7 @@ impl Reachable<'_> {
     ///
     /// # Errors
     /// `not enough started members`, `unhealthy cluster`.
-    pub(crate) fn check_remove(&self, id: MemberId) -> Result<(), ApiError> {
+    pub fn check_remove(&self, id: MemberId) -> Result<(), ApiError> {
         if self
             .members
             .present
