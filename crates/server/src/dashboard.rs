@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::engine::Engine;
+use ferrod_engine::Engine;
 use report::MemberReport;
 
 /// The path of the reports. Everything else below `/dashboard` is a file of the page.

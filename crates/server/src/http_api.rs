@@ -22,8 +22,8 @@ use http::{Request, Response};
 use tonic::Status;
 
 use crate::dashboard;
-use crate::grpc::in_process::InProcessClient;
-use crate::grpc::reply::{self, ReplyBody};
+use ferrod_grpc::internal::InProcessClient;
+use ferrod_grpc::internal::reply::{self, ReplyBody};
 pub(crate) use origins::{ByDefault, Origins};
 pub(crate) use state::HttpState;
 

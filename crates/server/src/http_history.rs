@@ -15,7 +15,7 @@ use ferrod_proto::etcdserverpb::{AlarmType, DeleteRangeRequest, RequestOp, TxnRe
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::engine::{Engine, WrittenKeys};
+use ferrod_engine::{Engine, WrittenKeys};
 pub(crate) use names::HttpNames;
 
 /// What the writers share with the task that compacts.

@@ -20,36 +20,20 @@
 //! }
 //! ```
 //!
-//! Start reading in `member.rs` for the life of a member, and in `grpc/dispatch.rs` for the way of
-//! a request.
+//! Start reading in `member.rs` for the life of a member, and in `ferrod-grpc` for the way of a
+//! request.
 
 #[cfg(feature = "failpoints")]
 pub mod failpoints;
 
-mod audit;
-mod backup;
-mod call_services;
-mod client_versions;
 mod compat;
-mod connection_limits;
-mod corruption_check;
 mod dashboard;
-mod engine;
 mod error;
-mod grpc;
 mod http_api;
 mod http_history;
-mod long_reads;
 mod member;
-mod password_work;
 mod probe;
-mod request_ids;
 mod serve;
-mod serving;
-mod spans;
-mod unfinished;
-mod unsent;
-mod worker;
 
 pub use compat::*;
 pub use error::Error;

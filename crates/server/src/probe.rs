@@ -11,9 +11,9 @@ use ferrod_proto::etcdserverpb::AlarmType;
 use ferrod_tls::ServerTls;
 use ferrod_watch::HubStats;
 
-use crate::engine::Engine;
-use crate::grpc::note_range;
-use crate::worker::Worker;
+use ferrod_engine::Engine;
+use ferrod_grpc::internal::Worker;
+use ferrod_grpc::internal::note_range;
 
 /// Provides the state of the member to the HTTP pages.
 pub(crate) struct MemberProbe {

@@ -101,6 +101,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "mvcc",
             "node",
             "proto",
+            "recovery",
             "replica",
             "requests",
             "snapshot",

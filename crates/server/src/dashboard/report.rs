@@ -8,7 +8,7 @@ use ferrod_node::MemberId;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::engine::Engine;
+use ferrod_engine::Engine;
 
 /// What a member reports about itself. Members of different versions show each other, so the page
 /// must accept missing fields.

@@ -16,9 +16,9 @@ use http::{HeaderMap, HeaderValue};
 use parking_lot::Mutex;
 use tonic::Status;
 
-use crate::grpc::credentials::CallCredentials;
-use crate::grpc::in_process::InProcessClient;
-use crate::grpc::status;
+use ferrod_grpc::internal::CallCredentials;
+use ferrod_grpc::internal::InProcessClient;
+use ferrod_grpc::internal::status;
 
 /// Limit of kept tokens. Above it, all are forgotten.
 const TOKENS_MAX: usize = 1000;

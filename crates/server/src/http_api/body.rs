@@ -8,9 +8,9 @@ use http::{Request, Response, StatusCode};
 use http_body::Body;
 use http_body_util::{BodyExt, Limited};
 
-use crate::grpc::in_process::InProcessClient;
-use crate::grpc::reply::{self, ReplyBody};
-use crate::unfinished::TooManyUnfinished;
+use ferrod_grpc::internal::InProcessClient;
+use ferrod_grpc::internal::TooManyUnfinished;
+use ferrod_grpc::internal::reply::{self, ReplyBody};
 
 /// Limit of the time for a whole body. A client that needs longer holds a connection for nothing.
 const PATIENCE: Duration = Duration::from_secs(5 * 60);

@@ -23,9 +23,9 @@ use http_body_util::Full;
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
-use crate::grpc::in_process::InProcessClient;
-use crate::grpc::reply::{self, ReplyBody};
-use crate::grpc::status::deadline_exceeded;
+use ferrod_grpc::internal::InProcessClient;
+use ferrod_grpc::internal::reply::{self, ReplyBody};
+use ferrod_grpc::internal::status::deadline_exceeded;
 use requests::{JsonRequests, Refusal};
 use responses::JsonResponses;
 

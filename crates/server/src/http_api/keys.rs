@@ -26,10 +26,10 @@ use prost::Message;
 use tonic::Status;
 
 use super::{HttpState, basic_auth, body, member_routes};
-use crate::engine::WrittenKeys;
-use crate::grpc::in_process::InProcessClient;
-use crate::grpc::reply::{self, ReplyBody};
 use crate::http_history::{Fill, HttpHistory, probe_of_right};
+use ferrod_engine::WrittenKeys;
+use ferrod_grpc::internal::InProcessClient;
+use ferrod_grpc::internal::reply::{self, ReplyBody};
 
 /// Answers a request to etcd's v2 API.
 pub(super) async fn v2(

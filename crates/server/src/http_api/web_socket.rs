@@ -31,9 +31,9 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
 use super::gateway;
-use crate::grpc::in_process::InProcessClient;
-use crate::grpc::reply::{self, ReplyBody};
 use counted_socket::{BegunMessage, CountedSocket};
+use ferrod_grpc::internal::InProcessClient;
+use ferrod_grpc::internal::reply::{self, ReplyBody};
 
 type WebSocket = WebSocketStream<CountedSocket<TokioIo<Upgraded>>>;
 

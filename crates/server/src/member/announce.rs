@@ -13,7 +13,7 @@ use ferrod_proto::membershippb::{Attributes, ClusterMemberAttrSetRequest};
 use ferrod_replica::CompletionQueue;
 
 use super::open::texts;
-use crate::engine::Engine;
+use ferrod_engine::Engine;
 
 const SNAPSHOT_POLL: Duration = Duration::from_millis(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);

@@ -10,7 +10,7 @@ use ferrod_config::RaftConfig;
 use ferrod_gotext::GoDuration;
 use ferrod_peer::PeerDirectory;
 
-use crate::engine::Engine;
+use ferrod_engine::Engine;
 
 /// Interval of checking the connections.
 const LOOK_PAUSE: Duration = Duration::from_millis(50);

@@ -12,7 +12,7 @@ use ferrod_recovery::level_file;
 use ferrod_store::ClusterLevel;
 
 use super::data_dir::clear_snap_folder;
-use crate::engine::Engine;
+use ferrod_engine::Engine;
 
 /// Interval of checks while the level can rise.
 const INTERVAL: Duration = Duration::from_millis(100);

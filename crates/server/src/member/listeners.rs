@@ -16,11 +16,11 @@ use tokio::task::JoinSet;
 
 use super::recovery::unavailable;
 use super::security::{self, PeerTls};
-use crate::engine::Engine;
 use crate::error::Error;
 use crate::http_api::HttpState;
 use crate::probe::MemberProbe;
 use crate::serve::{ConnectionServer, ListenerKind, Runtimes, accept_all};
+use ferrod_engine::Engine;
 
 /// Limit of connections to each address that only serves metrics and health.
 const METRICS_CONNECTIONS_MAX: usize = 20;

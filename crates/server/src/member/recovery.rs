@@ -39,11 +39,11 @@ use super::data_dir::DataDir;
 use super::join::NewMember;
 use super::listeners::Listeners;
 use super::open::{self, Opened, log_options};
-use crate::engine::Engine;
 use crate::error::Error;
 pub(super) use damage::{
     OpenError, of_backend, of_foreign_backend, of_lost_backend, of_node, of_store,
 };
+use ferrod_engine::Engine;
 use local_evidence::has_peers;
 use quarantine::quarantine;
 

@@ -22,14 +22,14 @@ use super::signals::Signals;
 use super::upkeep;
 use super::versions::VersionMonitor;
 use super::{Ended, announce, election, supervisor};
-use crate::backup::{self, HeldCalls};
-use crate::corruption_check::{self, CorruptionChecker, SummaryComparison};
 use crate::dashboard;
 use crate::error::Error;
 use crate::http_api::HttpState;
-use crate::long_reads::LongReads;
 use crate::serve::Runtimes;
-use crate::worker::Worker;
+use ferrod_backup::HeldCalls;
+use ferrod_engine::corruption_check::{self, CorruptionChecker, SummaryComparison};
+use ferrod_grpc::internal::LongReads;
+use ferrod_grpc::internal::Worker;
 
 /// A member whose log runs.
 pub(super) struct RunningMember<'m> {
@@ -139,7 +139,7 @@ impl<'m> RunningMember<'m> {
         let summaries = loop {
             tokio::select! {
                 up = &mut coming_up => break up?,
-                () = backup::stranded(engine), if may_strand => {
+                () = ferrod_backup::stranded(engine), if may_strand => {
                     may_strand = false;
                     self.opened.services.held_calls.hold();
                     self.client_listeners.open_for_backups();

@@ -18,13 +18,12 @@ use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use crate::backup;
-use crate::corruption_check::{self, CorruptionChecker};
 use crate::dashboard;
-use crate::engine::{Engine, ForwardedRenewal, forward_renewals};
-use crate::grpc::credentials::CallCredentials;
 use crate::http_history::HttpHistory;
-use crate::spans::{self, SpanQueue};
+use ferrod_engine::corruption_check::{self, CorruptionChecker};
+use ferrod_engine::{Engine, ForwardedRenewal, forward_renewals};
+use ferrod_grpc::internal::CallCredentials;
+use ferrod_grpc::internal::{SpanQueue, export_spans};
 
 /// Precision of the timeouts of requests.
 const WAIT_TICK: Duration = Duration::from_millis(100);
@@ -68,10 +67,10 @@ pub(super) fn start(
     tasks.spawn(http_compaction::run(engine.clone(), history.clone(), has_retention).boxed());
     tasks.spawn(http_compaction::keep_names(history.clone(), config.member_dir()).boxed());
     tasks.spawn(tokens::run(engine.clone()).boxed());
-    tasks.spawn(backup::run(engine.clone(), config.backups.clone()).boxed());
+    tasks.spawn(ferrod_backup::run(engine.clone(), config.backups.clone()).boxed());
     tasks.spawn(corruption_check::compare(checker.clone(), config.checks).boxed());
     if let Some((tracing, spans)) = config.tracing.clone().zip(inboxes.spans) {
-        tasks.spawn(spans::export(tracing, spans).boxed());
+        tasks.spawn(export_spans(tracing, spans).boxed());
     }
     tasks
 }

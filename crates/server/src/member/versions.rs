@@ -13,7 +13,7 @@ use ferrod_proto::membershippb::{ClusterVersionSetRequest, DowngradeInfoSetReque
 use ferrod_replica::CompletionQueue;
 use ferrod_store::{Cluster, Member, MinorVersion};
 
-use crate::engine::Engine;
+use ferrod_engine::Engine;
 
 /// Interval of checks: until the cluster has a version, and afterwards.
 const FIRST_INTERVAL: Duration = Duration::from_millis(100);

@@ -23,15 +23,15 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::counted_page::counted;
-use crate::connection_limits::ConnectionLimits;
-use crate::grpc::dispatch;
-use crate::grpc::in_process::InProcessClient;
-use crate::grpc::reply::{self, ReplyBody};
 use crate::http_api::web_socket::{self, SessionSlot};
 use crate::http_api::{self, ByDefault, HttpState, Interfaces, Origins};
 use crate::probe::MemberProbe;
-use crate::unsent::Room;
-use crate::worker::Worker;
+use ferrod_grpc::internal::ConnectionLimits;
+use ferrod_grpc::internal::InProcessClient;
+use ferrod_grpc::internal::Room;
+use ferrod_grpc::internal::Worker;
+use ferrod_grpc::internal::dispatch;
+use ferrod_grpc::internal::reply::{self, ReplyBody};
 
 /// HTTP/2 flow-control window of a connection. Uploads and large values need a large one.
 const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;

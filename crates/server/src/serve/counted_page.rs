@@ -8,10 +8,10 @@ use std::task::{Context, Poll, ready};
 use bytes::Buf;
 use http_body::{Body, Frame, SizeHint};
 
-use crate::connection_limits::ConnectionLimits;
-use crate::grpc::pieces::Pieces;
-use crate::grpc::reply::ReplyBody;
-use crate::unsent::UnsentResponses;
+use ferrod_grpc::internal::ConnectionLimits;
+use ferrod_grpc::internal::Pieces;
+use ferrod_grpc::internal::UnsentResponses;
+use ferrod_grpc::internal::reply::ReplyBody;
 
 /// With HTTP/1, hyper copies all that it gets, so it gets only so much at a time.
 const SLICE_BYTES: usize = 64 << 10;

@@ -15,7 +15,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
 
 use super::ConnectionServer;
-use crate::worker::Worker;
+use ferrod_grpc::internal::Worker;
 
 /// Niceness of the threads for long reads. If all processors are busy, such a thread gets about a
 /// quarter of the time of another one.

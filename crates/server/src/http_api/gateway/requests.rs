@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use super::JsonBody;
-use crate::unfinished::{TooManyUnfinished, UnfinishedRequest};
+use ferrod_grpc::internal::{TooManyUnfinished, UnfinishedRequest};
 
 /// How much longer than its encoded form a JSON text may be. Transactions with many small
 /// operations come close to it.

@@ -13,7 +13,7 @@ use tokio::time::{Sleep, sleep};
 use tonic::Status;
 
 use super::requests::Refusal;
-use crate::grpc::in_process::ResponseMessages;
+use ferrod_grpc::internal::ResponseMessages;
 
 /// A line with one response or error.
 pub(super) struct Line {

@@ -11,7 +11,7 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::unfinished::UnfinishedRequest;
+use ferrod_grpc::internal::UnfinishedRequest;
 
 /// Size of a ping or pong of a client without its content.
 const PING_BYTES: usize = 6;
@@ -105,7 +105,7 @@ mod tests {
     use tokio_tungstenite::tungstenite::protocol::Role;
 
     use super::*;
-    use crate::unfinished::{UnfinishedOfConnection, UnfinishedRequests};
+    use ferrod_grpc::internal::{UnfinishedOfConnection, UnfinishedRequests};
 
     // Frames of a client, masked with zeros.
     const PING: &[u8] = b"\x89\x81\0\0\0\0!";
@@ -115,7 +115,7 @@ mod tests {
     /// covers: U-03
     #[tokio::test]
     async fn a_message_counts_until_its_last_part_has_arrived() {
-        let runtime = Arc::new(UnfinishedRequests::default());
+        let runtime = Arc::new(UnfinishedRequests::new(1, None));
         let connection = Arc::new(UnfinishedOfConnection::new(runtime.clone()));
         let (mut client, server) = tokio::io::duplex(1000);
         let begun = BegunMessage::default();

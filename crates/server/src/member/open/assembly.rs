@@ -26,18 +26,17 @@ use ferrod_store::{ClusterLevel, ClusterView, SharedLeases, Store};
 use tokio::sync::{Notify, mpsc, watch};
 
 use super::{Opened, Stored, settings, users};
-use crate::audit::AuditLog;
-use crate::backup;
-use crate::call_services::CallServices;
-use crate::corruption_check;
-use crate::engine::{Engine, FlushLoop, NodeObserver, RenewalQueue};
 use crate::error::Error;
 use crate::member::recovery::{OpenError, RecoveringStart, of_node};
 use crate::member::upkeep::Inboxes;
-use crate::password_work::PasswordWork;
-use crate::request_ids::RequestIds;
-use crate::serving::ServingState;
-use crate::spans::{SpanQueue, Tracer};
+use ferrod_engine::RequestIds;
+use ferrod_engine::corruption_check;
+use ferrod_engine::{Engine, FlushLoop, NodeObserver, RenewalQueue};
+use ferrod_grpc::internal::AuditLog;
+use ferrod_grpc::internal::CallServices;
+use ferrod_grpc::internal::PasswordWork;
+use ferrod_grpc::internal::ServingState;
+use ferrod_grpc::internal::{SpanQueue, Tracer};
 
 /// Creates all parts of a member and starts their threads.
 ///
@@ -83,7 +82,7 @@ pub(super) fn start(
     let since_epoch = shared.clock.wall().duration_since(UNIX_EPOCH);
     let millis = since_epoch.unwrap_or_default().as_millis() as u64;
     let committed_at_start = opened.recovered.hard_state().commit;
-    let held_calls = backup::HeldCalls::new(opened.recovered.entries(), committed_at_start);
+    let held_calls = ferrod_backup::HeldCalls::new(opened.recovered.entries(), committed_at_start);
     let machine = shared.replica(config, store, completion_queues.clone());
     let summaries = machine.summaries();
     let node = Node::start(NodeParts {

@@ -11,10 +11,10 @@ use ferrod_peer::{
 use ferrod_replica::{CompletionQueue, Replica, StartSummaries};
 use tokio::sync::{mpsc, watch};
 
-use crate::call_services::CallServices;
-use crate::engine::Engine;
 use crate::error::Error;
 use crate::member::upkeep::Inboxes;
+use ferrod_engine::Engine;
+use ferrod_grpc::internal::CallServices;
 
 /// A member whose log runs.
 pub(in super::super) struct Opened {

@@ -7,7 +7,7 @@ use ferrod_config::{Config, Gate, MemberUrl};
 use ferrod_node::{MemberId, Severity};
 use ferrod_peer::ENVELOPE_BYTES;
 
-use crate::engine::{RequestLimits, flush_bytes_range};
+use ferrod_engine::{RequestLimits, flush_bytes_range};
 
 /// The expiry of leases. If the feature gate is enabled, the remaining time of long leases is
 /// recorded regularly.

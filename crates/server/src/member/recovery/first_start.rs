@@ -11,9 +11,9 @@ use std::time::Duration;
 use ferrod_node::{MemberId, clear_newcomer};
 use ferrod_peer::Newcomer;
 
-use crate::engine::Engine;
 use crate::error::Error;
 use crate::member::open::Opened;
+use ferrod_engine::Engine;
 
 /// Interval of checking how many members have accepted the announcement.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);

@@ -15,7 +15,7 @@ use ferrod_proto::etcdserverpb::CompactionRequest;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_replica::CompletionQueue;
 
-use crate::engine::Engine;
+use ferrod_engine::Engine;
 
 const HOUR: Duration = Duration::from_secs(3600);
 const REVISION_CHECK: Duration = Duration::from_secs(5 * 60);

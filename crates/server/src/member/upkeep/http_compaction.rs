@@ -19,8 +19,8 @@ use ferrod_recovery::{Contents, StateFile};
 use ferrod_replica::CompletionQueue;
 use ferrod_requests::RequestError;
 
-use crate::engine::Engine;
 use crate::http_history::{Fill, HttpHistory, HttpNames};
+use ferrod_engine::Engine;
 
 const FILE: StateFile = StateFile::named("http-keys");
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);

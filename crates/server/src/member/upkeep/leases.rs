@@ -14,7 +14,7 @@ use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_replica::{CompletionQueue, Outcome};
 use tokio::sync::oneshot;
 
-use crate::engine::Engine;
+use ferrod_engine::Engine;
 
 /// Interval of checking the deadlines.
 const INTERVAL: Duration = Duration::from_millis(250);

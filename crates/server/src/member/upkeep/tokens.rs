@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ferrod_auth::TokenProvider;
 
-use crate::engine::Engine;
+use ferrod_engine::Engine;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 

@@ -1,0 +1,30 @@
+//! Backups of this member: begun for clients, and written to a directory at intervals.
+//!
+//! Start reading in `schedule.rs` for the intervals, and in `snapshot.rs` of `ferrod-grpc` for
+//! clients.
+
+mod directory;
+mod early;
+mod schedule;
+
+use ferrod_mvcc::Views;
+use ferrod_snapshot::{Backup, Error};
+
+pub use early::{HeldCalls, stranded};
+pub use schedule::run;
+
+/// Limit of backups that are sent to clients at the same time. Each needs about 2 MiB of memory and
+/// delays deletes.
+pub const SENT_MAX: usize = 4;
+/// Limit of superseded rows whose deletion a backup may delay. Each needs about 32 bytes of memory,
+/// and its space on disk.
+const HELD_ROWS_MAX: usize = 1_000_000;
+
+/// Begins a backup of what is in the database. This walks over the lengths of all rows, so it needs
+/// a thread of its own.
+///
+/// # Errors
+/// Those of the export.
+pub fn begin(views: &Views) -> Result<Backup, Error> {
+    Backup::new(views.export(HELD_ROWS_MAX)?)
+}

@@ -1,0 +1,61 @@
+//! The thread that computes a hash at each compaction.
+
+use std::io;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use ferrod_env::Clock;
+use ferrod_mvcc::{CompactionHasher, Views};
+use ferrod_recovery::RecoveryState;
+
+/// Limit of waiting for a compaction. The thread is woken when there is one.
+const WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// A hash reads the whole store. So after each one the thread pauses for this many times as long,
+/// and skips compactions meanwhile.
+const PAUSE_FACTOR: u32 = 40;
+/// There is no pause after a hash that took less time.
+const SHORT: Duration = Duration::from_millis(25);
+
+/// Starts the thread. It ends with the key space.
+///
+/// # Errors
+/// If the thread cannot be created.
+pub fn start(
+    views: &Views,
+    clock: Arc<dyn Clock>,
+    recovery: Arc<RecoveryState>,
+) -> io::Result<JoinHandle<()>> {
+    let hasher = views.compaction_hasher();
+    std::thread::Builder::new()
+        .name("hash".to_owned())
+        .spawn(move || run(hasher, &*clock, &recovery))
+}
+
+fn run(mut hasher: CompactionHasher, clock: &dyn Clock, recovery: &RecoveryState) {
+    while !hasher.is_closed() {
+        hasher.wait(WAIT_MAX);
+        let began = clock.now();
+        match hasher.hash_newest() {
+            Ok(Some(hash)) => tracing::info!(
+                hash = hash.hash,
+                revision = hash.hash_revision,
+                "compact-revision" = hash.compact_revision,
+                "storing new hash"
+            ),
+            Ok(None) => {}
+            Err(error) => {
+                tracing::error!(
+                    error = ferrod_logging::error_chain(&error),
+                    "a compaction could not be hashed"
+                );
+                recovery.check_error(&error);
+            }
+        }
+        let worked = clock.now().saturating_sub(began);
+        if worked > SHORT {
+            hasher.pause(worked * PAUSE_FACTOR);
+        }
+    }
+}

@@ -1,0 +1,438 @@
+//! Leases in a cluster: only the leader renews them, but clients may send renewals to any member.
+//!
+//! The leader renews first, and then lets a quorum confirm its leadership. If it still leads the
+//! same term then, it was the leader at the time of the renewal, even if this process was stopped
+//! in between. A follower collects the renewals of its clients, and sends them to the leader
+//! together.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrod_lease::{Checkpoint, CheckpointId, LeaseId};
+use ferrod_node::{MemberId, Role, Term};
+use ferrod_proto::etcdserverpb::internal_raft_request::Request;
+use ferrod_proto::etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest};
+use ferrod_proto::peer::{
+    PeerResponse, RenewRequest, RenewResponse, TimeToLiveRequest, TimeToLiveResponse, peer_request,
+    peer_response,
+};
+use ferrod_proto::{ApiError, Code};
+use ferrod_replica::{CompletionQueue, KeepAliveResult, Outcome};
+use ferrod_requests::RequestError;
+use tokio::sync::{mpsc, oneshot};
+
+use super::Engine;
+use super::proposals::request_error;
+
+/// Limit of renewals in one request.
+const BATCH_MAX: usize = 10_000;
+/// Limit of leases whose remaining time is recorded by one entry.
+const RECORDS_MAX: usize = 1000;
+/// Limit of renewals that wait for the next request.
+const WAITING_MAX: usize = 64 << 10;
+/// Pause before the next attempt to find the leader.
+const PAUSE: Duration = Duration::from_millis(50);
+/// Represents a lease that has expired and is not revoked yet.
+const EXPIRED: i64 = -1;
+
+/// A renewal for the leader.
+pub struct ForwardedRenewal {
+    id: LeaseId,
+    reply: oneshot::Sender<Result<KeepAliveResult, RequestError>>,
+}
+
+/// Collects renewals for the leader.
+#[derive(Clone)]
+pub struct RenewalQueue(mpsc::Sender<ForwardedRenewal>);
+
+/// The remaining time of a lease.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RemainingTtl {
+    /// Whole seconds; negative if the lease has expired.
+    pub seconds: i64,
+    pub granted: i64,
+    pub keys: Vec<bytes::Bytes>,
+}
+
+impl RenewalQueue {
+    /// The sending and the receiving half.
+    pub fn new() -> (RenewalQueue, mpsc::Receiver<ForwardedRenewal>) {
+        let (sender, receiver) = mpsc::channel(WAITING_MAX);
+        (RenewalQueue(sender), receiver)
+    }
+}
+
+/// The leader, which alone knows the deadlines of leases.
+enum LeaseLeader {
+    This,
+    Peer(MemberId),
+    Unknown,
+}
+
+impl Engine {
+    fn lease_leader(&self) -> LeaseLeader {
+        let soft = self.node.status().soft;
+        match soft.leader.known() {
+            None => LeaseLeader::Unknown,
+            Some(leader) if leader == self.member => LeaseLeader::This,
+            Some(leader) => LeaseLeader::Peer(leader),
+        }
+    }
+
+    /// Renews a lease on the leader, and returns its time to live; 0 if the lease does not exist.
+    ///
+    /// # Errors
+    /// `no leader`, `request timed out`, or that this member leads but could not confirm it.
+    pub async fn renew(&self, id: LeaseId) -> Result<i64, RequestError> {
+        let mut last = RequestError::from(ApiError::Timeout);
+        let renewal = async {
+            loop {
+                let change = self.lessor.change();
+                let renewed = match self.lease_leader() {
+                    LeaseLeader::This => self.renew_here(&[id]).await.map(|renewed| renewed[0]),
+                    LeaseLeader::Peer(_) => self.forward(id).await,
+                    LeaseLeader::Unknown => Err(ApiError::NoLeader.into()),
+                };
+                match renewed {
+                    Ok(KeepAliveResult::Renewed(ttl)) => return ttl,
+                    Ok(KeepAliveResult::Unknown) => return 0,
+                    // The lease is about to be revoked.
+                    Ok(KeepAliveResult::Expired) => {
+                        let _gone = tokio::time::timeout(PAUSE, change).await;
+                        continue;
+                    }
+                    Ok(KeepAliveResult::NotLeader) => last = RequestError::NotPrimary,
+                    Err(error) => last = error,
+                }
+                tokio::time::sleep(PAUSE).await;
+            }
+        };
+        let renewed = tokio::time::timeout(self.limits.request_timeout, renewal).await;
+        renewed.map_err(|_| match last {
+            RequestError::Api(ApiError::NoLeader) | RequestError::NotPrimary => last,
+            _ => ApiError::Timeout.into(),
+        })
+    }
+
+    /// Sends a request to the leader. Gives up when this member no longer believes in that leader:
+    /// if its machine has vanished, there is no response, and the connection would only end at the
+    /// timeout.
+    ///
+    /// # Errors
+    /// `no leader`, or the error of the leader or of the connection.
+    pub(super) async fn call_leader(
+        &self,
+        leader: MemberId,
+        request: peer_request::Content,
+    ) -> Result<PeerResponse, RequestError> {
+        let replaced = async {
+            while self.node.status().soft.leader == leader {
+                tokio::time::sleep(PAUSE).await;
+            }
+        };
+        tokio::select! {
+            response = self.peers.call(leader, request) => response,
+            () = replaced => {
+                // The connection may be dead, and this member may lead again.
+                self.peers.disconnect(leader);
+                Err(ApiError::NoLeader.into())
+            }
+        }
+    }
+
+    async fn forward(&self, id: LeaseId) -> Result<KeepAliveResult, RequestError> {
+        let (reply, receiver) = oneshot::channel();
+        let forwarded = ForwardedRenewal { id, reply };
+        let sent = self.renewals.0.send(forwarded).await;
+        sent.map_err(|_| ApiError::Stopped)?;
+        receiver.await.map_err(|_| ApiError::Stopped)?
+    }
+
+    /// Renews leases if this member leads, and returns one result for each. A quorum has confirmed
+    /// the leadership by then.
+    ///
+    /// # Errors
+    /// If the leadership could not be confirmed.
+    pub(crate) async fn renew_here(
+        &self,
+        ids: &[LeaseId],
+    ) -> Result<Vec<KeepAliveResult>, RequestError> {
+        let Some(term) = self.lessor.leading() else {
+            return Ok(vec![KeepAliveResult::NotLeader; ids.len()]);
+        };
+        let mut recorded = Vec::new();
+        let mut renew = |id: &LeaseId| {
+            let (renewed, recording) = self.lessor.renew(*id, self.clock.now());
+            recorded.extend(recording.map(|recording| (*id, recording)));
+            renewed
+        };
+        let mut renewed: Vec<_> = ids.iter().map(&mut renew).collect();
+        self.barrier(None).await?;
+        // The grant of an unknown lease may have been committed by another member, and not applied
+        // here before.
+        let mut again = false;
+        for (id, renewed) in ids.iter().zip(&mut renewed) {
+            if *renewed == KeepAliveResult::Unknown {
+                *renewed = renew(id);
+                again |= matches!(renewed, KeepAliveResult::Renewed(_));
+            }
+        }
+        if again {
+            self.barrier(None).await?;
+        }
+        self.clear_records(term, &recorded).await?;
+        self.forget_revoked(ids, &mut renewed);
+        if renewed.contains(&KeepAliveResult::Unknown) {
+            // A lease disappears a moment before its keys, see `time_to_live_here`.
+            self.read_index.see_all().await;
+        }
+        if self.lessor.leading() != Some(term) {
+            return Ok(vec![KeepAliveResult::NotLeader; ids.len()]);
+        }
+        let count = renewed
+            .iter()
+            .filter(|r| matches!(r, KeepAliveResult::Renewed(_)));
+        self.metrics
+            .lease
+            .renewed_total
+            .inc_by(count.count() as u64);
+        Ok(renewed)
+    }
+
+    /// Corrects the results of leases whose revocation was applied meanwhile. Another member may
+    /// have applied it before, so the client may know that the lease is gone.
+    fn forget_revoked(&self, ids: &[LeaseId], renewed: &mut [KeepAliveResult]) {
+        let leases = self.leases.read();
+        for (id, renewed) in ids.iter().zip(renewed) {
+            if matches!(renewed, KeepAliveResult::Renewed(_)) && leases.get(*id).is_none() {
+                *renewed = KeepAliveResult::Unknown;
+            }
+        }
+    }
+
+    /// Clears the recorded remaining time of renewed leases, so that a new leader gives them their
+    /// full time.
+    async fn clear_records(
+        &self,
+        term: Term,
+        recorded: &[(LeaseId, CheckpointId)],
+    ) -> Result<(), RequestError> {
+        let completions = Arc::new(CompletionQueue::default());
+        for batch in recorded.chunks(RECORDS_MAX) {
+            let full = |(id, _): &(LeaseId, CheckpointId)| (*id, 0);
+            let waiting = self.offer_records(term, batch.iter().map(full), &completions)?;
+            let outcome = waiting.await.map_err(|_| ApiError::Stopped)?;
+            outcome.map_err(request_error)?;
+            self.lessor.cleared(term, batch);
+        }
+        Ok(())
+    }
+
+    /// Records the remaining time of long leases, if this member leads.
+    pub fn record_remaining(&self, completions: &Arc<CompletionQueue>) {
+        loop {
+            let offer = |term, due: Vec<Checkpoint>| {
+                let due = due.into_iter();
+                let seconds = due.map(|due| (due.id, due.remaining.seconds()));
+                // After an error, the next call tries again.
+                if let Err(error) = self.offer_records(term, seconds, completions) {
+                    tracing::warn!(%error, "failed to record what is left of leases");
+                }
+            };
+            if self.lessor.record(self.clock.now(), RECORDS_MAX, offer) < RECORDS_MAX {
+                return;
+            }
+        }
+    }
+
+    fn offer_records(
+        &self,
+        term: Term,
+        seconds: impl Iterator<Item = (LeaseId, i64)>,
+        completions: &Arc<CompletionQueue>,
+    ) -> Result<oneshot::Receiver<Outcome>, RequestError> {
+        let checkpoint = |(id, remaining_ttl): (LeaseId, i64)| LeaseCheckpoint {
+            id: id.0,
+            remaining_ttl,
+        };
+        let request = Request::LeaseCheckpoint(LeaseCheckpointRequest {
+            checkpoints: seconds.map(checkpoint).collect(),
+        });
+        self.propose_in_term(term, request, completions)
+    }
+
+    /// Returns the remaining time of a lease from the leader; `None` if the lease does not exist.
+    ///
+    /// # Errors
+    /// `no leader`, `leader changed`, `request timed out`.
+    pub async fn time_to_live(
+        &self,
+        id: LeaseId,
+        keys: bool,
+    ) -> Result<Option<RemainingTtl>, RequestError> {
+        let mut last = RequestError::from(ApiError::Timeout);
+        let lookup = async {
+            loop {
+                let found = match self.lease_leader() {
+                    LeaseLeader::This => self.time_to_live_here(id, keys).await,
+                    LeaseLeader::Peer(leader) => {
+                        self.time_to_live_of_leader(leader, id, keys).await
+                    }
+                    LeaseLeader::Unknown => Err(ApiError::NoLeader.into()),
+                };
+                match found {
+                    Ok(found) => return found,
+                    Err(error) => last = error,
+                }
+                tokio::time::sleep(PAUSE).await;
+            }
+        };
+        let found = tokio::time::timeout(self.limits.request_timeout, lookup).await;
+        found.map_err(|_| match last {
+            RequestError::Api(ApiError::NoLeader | ApiError::LeaderChanged) => last,
+            _ => ApiError::Timeout.into(),
+        })
+    }
+
+    async fn time_to_live_here(
+        &self,
+        id: LeaseId,
+        keys: bool,
+    ) -> Result<Option<RemainingTtl>, RequestError> {
+        let term = self.lessor.leading().ok_or(ApiError::LeaderChanged)?;
+        self.barrier(None).await?;
+        let found = self.remaining_ttl(id, keys);
+        if found.is_none() {
+            // A lease disappears when its end is applied, and its keys a moment later, when the
+            // batch is published. A caller that learns of the end must not find the keys any more.
+            self.read_index.see_all().await;
+        }
+        if self.lessor.leading() == Some(term) {
+            Ok(found)
+        } else {
+            Err(ApiError::LeaderChanged.into())
+        }
+    }
+
+    /// The applied state of a lease, with its remaining time if this member leads.
+    fn remaining_ttl(&self, id: LeaseId, keys: bool) -> Option<RemainingTtl> {
+        let seconds = self.lessor.remaining(id, self.clock.now())?;
+        let leases = self.leases.read();
+        let lease = leases.get(id)?;
+        Some(RemainingTtl {
+            seconds,
+            granted: lease.ttl().seconds(),
+            keys: if keys {
+                lease.keys().cloned().collect()
+            } else {
+                Vec::new()
+            },
+        })
+    }
+
+    async fn time_to_live_of_leader(
+        &self,
+        leader: MemberId,
+        id: LeaseId,
+        keys: bool,
+    ) -> Result<Option<RemainingTtl>, RequestError> {
+        let request = peer_request::Content::TimeToLive(TimeToLiveRequest { id: id.0, keys });
+        match self.call_leader(leader, request).await?.content {
+            Some(peer_response::Content::TimeToLive(found)) if found.known => {
+                Ok(Some(RemainingTtl {
+                    seconds: found.seconds,
+                    granted: found.granted,
+                    keys: found.keys,
+                }))
+            }
+            Some(peer_response::Content::TimeToLive(_)) => Ok(None),
+            _ => Err(mismatched()),
+        }
+    }
+
+    /// Answers the renewals of another member.
+    pub async fn answer_renewals(
+        &self,
+        wanted: RenewRequest,
+    ) -> Result<PeerResponse, RequestError> {
+        let ids: Vec<_> = wanted.leases.into_iter().map(LeaseId).collect();
+        let mut ttls = Vec::with_capacity(ids.len());
+        for renewed in self.renew_here(&ids).await? {
+            ttls.push(match renewed {
+                KeepAliveResult::Renewed(ttl) => ttl,
+                KeepAliveResult::Unknown => 0,
+                KeepAliveResult::Expired => EXPIRED,
+                KeepAliveResult::NotLeader => return Err(RequestError::NotPrimary),
+            });
+        }
+        Ok(PeerResponse {
+            content: Some(peer_response::Content::Renew(RenewResponse { ttls })),
+        })
+    }
+
+    /// Answers a request of another member for the remaining time of a lease.
+    pub async fn answer_time_to_live(
+        &self,
+        wanted: TimeToLiveRequest,
+    ) -> Result<PeerResponse, RequestError> {
+        let found = self
+            .time_to_live_here(LeaseId(wanted.id), wanted.keys)
+            .await?;
+        let remaining =
+            found.map_or_else(TimeToLiveResponse::default, |found| TimeToLiveResponse {
+                known: true,
+                seconds: found.seconds,
+                granted: found.granted,
+                keys: found.keys,
+            });
+        Ok(PeerResponse {
+            content: Some(peer_response::Content::TimeToLive(remaining)),
+        })
+    }
+}
+
+fn mismatched() -> RequestError {
+    RequestError::peer(Code::Unavailable, "the response belongs to another request")
+}
+
+/// Forwards renewals to the leader. All that were collected during one request are sent with the
+/// next. Never returns.
+pub async fn forward_renewals(engine: Arc<Engine>, mut waiting: mpsc::Receiver<ForwardedRenewal>) {
+    let mut batch = Vec::new();
+    while waiting.recv_many(&mut batch, BATCH_MAX).await > 0 {
+        let results = send_to_leader(&engine, &batch).await;
+        for (at, forwarded) in batch.drain(..).enumerate() {
+            let result = match &results {
+                Ok(renewed) => Ok(renewed[at]),
+                Err(error) => Err(error.clone()),
+            };
+            // The caller may not wait any more.
+            let _gone = forwarded.reply.send(result);
+        }
+    }
+}
+
+/// Sends renewals to the leader, and returns one result for each.
+async fn send_to_leader(
+    engine: &Engine,
+    batch: &[ForwardedRenewal],
+) -> Result<Vec<KeepAliveResult>, RequestError> {
+    let soft = engine.node.status().soft;
+    let leader = soft.leader.known().filter(|_| soft.role != Role::Leader);
+    let leader = leader.ok_or(ApiError::NoLeader)?;
+    let leases = batch.iter().map(|forwarded| forwarded.id.0).collect();
+    let request = peer_request::Content::Renew(RenewRequest { leases });
+    let answer = engine.call_leader(leader, request).await?;
+    let Some(peer_response::Content::Renew(RenewResponse { ttls })) = answer.content else {
+        return Err(mismatched());
+    };
+    if ttls.len() != batch.len() {
+        return Err(mismatched());
+    }
+    let result = |ttl: i64| match ttl {
+        EXPIRED => KeepAliveResult::Expired,
+        0 => KeepAliveResult::Unknown,
+        ttl => KeepAliveResult::Renewed(ttl),
+    };
+    Ok(ttls.into_iter().map(result).collect())
+}

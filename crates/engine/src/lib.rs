@@ -1,0 +1,17 @@
+//! What a member does for a request, whichever protocol has brought it: proposals, linearizable
+//! reads, leases, membership changes and the quota. Also the thread that writes the database, and
+//! the comparison of members.
+//!
+//! Start reading at [`Engine`]. It reaches other members only through [`ferrod_requests::Peers`].
+//! `ferrod-server` creates it, and `ferrod-grpc` calls it.
+
+pub mod corruption_check;
+
+mod engine;
+mod request_ids;
+
+pub use engine::{
+    Engine, FlushLoop, ForwardedRenewal, NodeObserver, RenewalQueue, RequestLimits, WrittenKeys,
+    flush_bytes_range, forward_renewals,
+};
+pub use request_ids::RequestIds;

@@ -1,0 +1,56 @@
+//! What the gRPC services of all runtimes share, apart from the engine.
+
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
+
+use crate::audit::AuditLog;
+use crate::limits::password_work::PasswordWork;
+use crate::serving::ServingState;
+use crate::spans::Tracer;
+use ferrod_backup::HeldCalls;
+
+/// Everything that calls need in addition to the engine.
+pub struct CallServices {
+    /// Hashes and compares passwords.
+    pub(crate) password_work: PasswordWork,
+    /// Limits the backups that are sent at the same time.
+    pub(crate) backup_permits: Arc<Semaphore>,
+    /// Lets only backups through while the member is not ready.
+    pub held_calls: HeldCalls,
+    pub(crate) audit_log: Option<Arc<AuditLog>>,
+    pub(crate) tracer: Option<Arc<Tracer>>,
+    /// What health checks are told.
+    pub(crate) serving: ServingState,
+}
+
+impl CallServices {
+    /// Services without a running call.
+    pub fn new(
+        password_work: PasswordWork,
+        held_calls: HeldCalls,
+        audit_log: Option<AuditLog>,
+        tracer: Option<Tracer>,
+        serving: ServingState,
+    ) -> CallServices {
+        CallServices {
+            password_work,
+            backup_permits: Arc::new(Semaphore::new(ferrod_backup::SENT_MAX)),
+            held_calls,
+            audit_log: audit_log.map(Arc::new),
+            tracer: tracer.map(Arc::new),
+            serving,
+        }
+    }
+
+    /// Waits until the spans and the audit records of the last calls are written.
+    pub async fn write_call_records(&self) {
+        if let Some(tracer) = &self.tracer {
+            tracer.flush().await;
+        }
+        if let Some(audit_log) = self.audit_log.clone() {
+            // A panic is already logged.
+            let _ = tokio::task::spawn_blocking(move || audit_log.flush()).await;
+        }
+    }
+}

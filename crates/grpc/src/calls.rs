@@ -1,0 +1,34 @@
+//! The gRPC services. They use hyper directly, with the message types of `ferrod-proto`.
+
+mod auth;
+mod authorize;
+pub(crate) mod call;
+mod call_record;
+mod cluster;
+mod compression;
+mod concurrency;
+pub(crate) mod credentials;
+pub mod dispatch;
+mod downgrade;
+mod health;
+pub(crate) mod in_process;
+mod kv;
+mod leader_check;
+mod lease;
+mod long_txn;
+mod maintenance;
+mod messages;
+mod paced;
+pub(crate) mod pieces;
+mod propose;
+mod range_reply;
+mod range_stream;
+pub mod reply;
+mod request_body;
+mod slow_calls;
+mod snapshot;
+pub mod status;
+mod watch;
+mod write_reply;
+
+pub use kv::note_range;

@@ -1,0 +1,284 @@
+//! gRPC calls that HTTP interfaces of this process make.
+//!
+//! They take the same way as calls from the network, so the same checks, limits and metrics apply
+//! to them. The headers of the HTTP request decide who the caller is.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::{Arc, Weak};
+use std::task::{Context, Poll, ready};
+
+use bytes::{Buf, Bytes, BytesMut};
+use ferrod_framing::{PREFIX_BYTES, take_frame};
+use ferrod_metrics::Rpc;
+use http::{HeaderMap, Response};
+use http_body::Body;
+use prost::Message;
+use tokio::sync::OnceCell;
+use tonic::Status;
+
+use super::dispatch::{self, Call};
+use super::reply::ReplyBody;
+use super::request_body::{FramedMessages, RequestBody};
+use crate::limits::connection::{ConnectionLimits, HeldPermits};
+use crate::limits::unfinished::UnfinishedOfConnection;
+use crate::limits::unsent::{Room, UnsentResponse};
+use crate::worker::Worker;
+use ferrod_engine::Engine;
+
+/// Makes calls for one HTTP connection.
+#[derive(Clone)]
+pub struct InProcessClient {
+    worker: Arc<Worker>,
+    limits: Arc<ConnectionLimits>,
+    common_name: Option<Arc<str>>,
+    is_tentative: bool,
+    listing: Weak<OnceCell<HeldPermits>>,
+}
+
+impl InProcessClient {
+    /// For an HTTP interface. The calls count towards the limits of this connection. As in etcd,
+    /// its certificate names no user.
+    pub fn new(worker: Arc<Worker>, limits: Arc<ConnectionLimits>) -> InProcessClient {
+        InProcessClient {
+            worker,
+            limits,
+            common_name: None,
+            is_tentative: false,
+            listing: Weak::new(),
+        }
+    }
+
+    /// For an RPC that consists of others. They have the same user, if they also get its headers.
+    pub(super) fn of_call(call: &Call) -> InProcessClient {
+        InProcessClient {
+            worker: call.worker.clone(),
+            limits: call.limits.clone(),
+            common_name: call.credentials.common_name().cloned(),
+            is_tentative: false,
+            listing: Weak::new(),
+        }
+    }
+
+    /// For calls that others follow if the user has no right to them. So the audit log does not
+    /// tell that they were refused.
+    pub fn tentative(&self) -> InProcessClient {
+        InProcessClient {
+            is_tentative: true,
+            ..self.clone()
+        }
+    }
+
+    /// The state of the member.
+    pub fn engine(&self) -> &Arc<Engine> {
+        &self.worker.engine
+    }
+
+    /// Calls a method with one request and one response. `headers` may contain a token, a deadline
+    /// and other gRPC metadata.
+    ///
+    /// # Errors
+    /// The status of the call.
+    pub async fn unary<Q: Message, A: Message + Default>(
+        &self,
+        rpc: Rpc,
+        headers: &HeaderMap,
+        request: &Q,
+    ) -> Result<A, Status> {
+        let request = ferrod_framing::encode_frame(request)?;
+        let response = self.unary_encoded(rpc, headers, request).await?;
+        A::decode(response).map_err(|error| Status::internal(error.to_string()))
+    }
+
+    /// As [`InProcessClient::unary`], with an encoded request that has its prefix, and an encoded
+    /// response without it.
+    ///
+    /// # Errors
+    /// The status of the call.
+    pub async fn unary_encoded(
+        &self,
+        rpc: Rpc,
+        headers: &HeaderMap,
+        request: Bytes,
+    ) -> Result<Bytes, Status> {
+        let body = RequestBody::Message(Some(request));
+        let mut responses = ResponseMessages::new(self.call(rpc, headers, body).await)?;
+        let response = responses.next().await?;
+        response.ok_or_else(|| Status::internal("the call has no response"))
+    }
+
+    /// Calls any method with encoded messages, each of which has its prefix.
+    ///
+    /// # Errors
+    /// The status of a call that fails before its first response.
+    pub async fn stream(
+        &self,
+        rpc: Rpc,
+        headers: &HeaderMap,
+        requests: FramedMessages,
+    ) -> Result<ResponseMessages, Status> {
+        let body = RequestBody::Stream(requests);
+        ResponseMessages::new(self.call(rpc, headers, body).await)
+    }
+
+    /// The requests of this connection that have not arrived completely.
+    pub fn unfinished(&self) -> &Arc<UnfinishedOfConnection> {
+        &self.limits.unfinished
+    }
+
+    /// Limit of the size of an encoded request.
+    pub fn request_bytes_max(&self) -> usize {
+        self.worker.engine.limits.message_bytes_max()
+    }
+
+    /// Counts a response of `bytes` as unsent, until the returned value is dropped.
+    pub fn count_unsent(&self, bytes: usize) -> Option<Arc<UnsentResponse>> {
+        self.limits.unsent.add(bytes)
+    }
+
+    /// Waits until the client has read enough of earlier responses, and until this request may
+    /// collect a list. Large reads wait for room by themselves.
+    pub async fn room(&self) {
+        self.limits.unsent.room(Room::Much).await;
+        if let Some(listing) = self.listing.upgrade() {
+            listing
+                .get_or_init(|| self.limits.listings.acquire(1))
+                .await;
+        }
+    }
+
+    /// Lets the permit for a list last as long as the returned value. Keep that until the response is
+    /// whole.
+    pub fn begin_response(&mut self) -> Arc<OnceCell<HeldPermits>> {
+        let listing = Arc::default();
+        self.listing = Arc::downgrade(&listing);
+        listing
+    }
+
+    /// The type of the future is hidden, because some methods make calls themselves.
+    fn call<'a>(
+        &self,
+        rpc: Rpc,
+        headers: &'a HeaderMap,
+        body: RequestBody,
+    ) -> Pin<Box<dyn Future<Output = Response<ReplyBody>> + Send + 'a>> {
+        let (worker, limits) = (self.worker.clone(), self.limits.clone());
+        let common_name = self.common_name.as_ref();
+        Box::pin(dispatch::call(
+            worker,
+            limits,
+            rpc,
+            common_name,
+            headers,
+            body,
+            self.is_tentative,
+        ))
+    }
+}
+
+/// The responses of a call.
+pub struct ResponseMessages {
+    body: ReplyBody,
+    received: BytesMut,
+}
+
+impl ResponseMessages {
+    fn new(response: Response<ReplyBody>) -> Result<ResponseMessages, Status> {
+        // A call that fails at once has its status in the headers.
+        check_status(response.headers())?;
+        Ok(ResponseMessages {
+            body: response.into_body(),
+            received: BytesMut::new(),
+        })
+    }
+
+    /// Returns the next encoded response without its prefix; `None` after the last one.
+    ///
+    /// # Errors
+    /// The status of the call, if it is not successful.
+    pub async fn next(&mut self) -> Result<Option<Bytes>, Status> {
+        poll_fn(|cx| self.poll_next(cx)).await
+    }
+
+    /// As [`ResponseMessages::next`].
+    pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
+        loop {
+            if let Some(message) = self.take_message() {
+                return Poll::Ready(Ok(Some(message)));
+            }
+            let Some(frame) = ready!(Pin::new(&mut self.body).poll_frame(cx)) else {
+                return Poll::Ready(Ok(None));
+            };
+            let Ok(frame) = frame;
+            match frame.into_data() {
+                Ok(mut pieces) => {
+                    while pieces.has_remaining() {
+                        let piece = pieces.chunk();
+                        self.received.extend_from_slice(piece);
+                        let len = piece.len();
+                        pieces.advance(len);
+                    }
+                }
+                Err(frame) => {
+                    if let Ok(trailers) = frame.into_trailers() {
+                        check_status(&trailers)?;
+                    }
+                }
+            }
+        }
+    }
+
+    fn take_message(&mut self) -> Option<Bytes> {
+        // Without a limit, nothing is refused.
+        let framed = take_frame(&mut self.received, usize::MAX).ok()??;
+        Some(framed.slice(PREFIX_BYTES..))
+    }
+}
+
+/// Returns the error in headers or trailers, if there is one.
+fn check_status(headers: &HeaderMap) -> Result<(), Status> {
+    match Status::from_header_map(headers) {
+        Some(status) if status.code() != tonic::Code::Ok => Err(status),
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ferrod_proto::ApiError;
+    use ferrod_proto::etcdserverpb::RangeRequest;
+    use futures_util::stream;
+
+    use super::super::pieces::Pieces;
+    use super::super::status;
+    use super::*;
+    use crate::calls::reply;
+
+    #[tokio::test]
+    async fn the_error_of_a_call_without_a_response_is_returned() {
+        let response = reply::error(&status::of(ApiError::EmptyKey));
+        let refused = ResponseMessages::new(response).err().unwrap();
+        assert_eq!(refused.message(), "etcdserver: key is not provided");
+    }
+
+    #[tokio::test]
+    async fn a_stream_has_its_error_after_its_messages() {
+        let request = |key: &'static str| RangeRequest {
+            key: key.into(),
+            ..RangeRequest::default()
+        };
+        let mut both = Pieces::default();
+        both.push(ferrod_framing::encode_frame(&request("a")).unwrap());
+        both.push(ferrod_framing::encode_frame(&request("b")).unwrap());
+        let ended = Err(status::of(ApiError::Stopped));
+        let source = stream::iter([Ok(both), ended]);
+        let response = reply::stream(source, std::future::pending());
+        let mut messages = ResponseMessages::new(response).unwrap();
+        for key in ["a", "b"] {
+            let message = messages.next().await.unwrap().unwrap();
+            assert_eq!(RangeRequest::decode(message).unwrap(), request(key));
+        }
+        let ended = messages.next().await.unwrap_err();
+        assert_eq!(ended.message(), "etcdserver: server stopped");
+    }
+}

@@ -1,0 +1,179 @@
+//! The KV service: reads from the newest view, and proposes writes.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use ferrod_framing::PREFIX_BYTES;
+use ferrod_metrics::Operation;
+use ferrod_mvcc::{RangeResult, Reader, RowRef};
+use ferrod_proto::ApiError;
+use ferrod_proto::etcdserverpb::{
+    CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
+};
+use ferrod_requests::RequestError;
+use ferrod_store::quota::{TxnKind, put_cost, txn_cost, txn_kind};
+use ferrod_store::{authorize, trial, validate};
+use http::Response;
+use tonic::Status;
+
+use super::dispatch::Call;
+use super::range_reply::RangeReply;
+use super::reply::{self, ReplyBody};
+use super::slow_calls::ReadResponse;
+use super::status;
+use ferrod_engine::Engine;
+
+pub(super) async fn range(
+    call: &Call,
+    request: RangeRequest,
+) -> Result<Response<ReplyBody>, Status> {
+    let engine = &call.worker.engine;
+    if engine.is_learner() && !request.serializable {
+        return Err(status::of(ApiError::NotSupportedForLearner));
+    }
+    validate::range(&request).map_err(status::of)?;
+    if !request.serializable {
+        call.worker.barrier(call.options.timeout).await?;
+    }
+    let right = call.begin_read(|user| authorize::range(user, &request));
+    let right = right.await?;
+    if may_be_long(&request) {
+        // A connection polls its new calls one after the other. Without this, a series of long
+        // reads would delay other connections.
+        tokio::task::yield_now().await;
+    }
+    let before = engine.clock.now();
+    let read = call.look_up(move |reader| read_range(reader, &request));
+    let read = read.await.and_then(|read| {
+        let refuse = |error| status::of_store(&engine.recovery, error);
+        read.map_err(refuse)
+    });
+    let now = note_range(engine, before, read.is_ok());
+    let took = now.saturating_sub(call.began);
+    let durations = &engine.metrics.server.request_duration_seconds;
+    durations.observe(Operation::Range, read.is_ok(), took.as_secs_f64());
+    let (rows, found) = read?;
+    let response = ReadResponse::Range {
+        rows: rows.rows(),
+        bytes: rows.row_bytes(),
+    };
+    call.warn_if_slow_read(took, response);
+    right.confirm(engine)?;
+    let header = engine.header(found.revision);
+    let pieces = rows.finish(Some(&header), found.more, found.count)?;
+    Ok(call.encoded(pieces))
+}
+
+/// Records the duration of a range in the metrics, and returns the time.
+pub fn note_range(engine: &Engine, began: Duration, success: bool) -> Duration {
+    let now = engine.clock.now();
+    engine.metrics.mvcc.range_total.inc();
+    let took = now.saturating_sub(began).as_secs_f64();
+    let durations = &engine.metrics.server.range_duration_seconds;
+    durations.observe(success, took);
+    now
+}
+
+/// Whether a read may take longer than a task should run without yielding.
+fn may_be_long(request: &RangeRequest) -> bool {
+    const SHORT_ROWS: i64 = 20;
+    let is_bounded = (1..=SHORT_ROWS).contains(&request.limit);
+    !request.range_end.is_empty() && !is_bounded
+}
+
+fn read_range(
+    reader: &mut Reader,
+    request: &RangeRequest,
+) -> Result<(RangeReply, RangeResult), ferrod_store::Error> {
+    let query = ferrod_store::query(request)?;
+    let view = reader.view();
+    let mut rows = RangeReply::new();
+    let mut push = |row: RowRef<'_>| rows.push(row.encoded);
+    let found = reader
+        .range(&view, &query, &mut push)
+        .map_err(ferrod_store::Error::Storage)?;
+    Ok((rows, found))
+}
+
+pub(super) async fn put(call: &Call, request: PutRequest) -> Result<Response<ReplyBody>, Status> {
+    let worker = &call.worker;
+    worker
+        .engine
+        .make_room(put_cost(&request), &worker.completions)
+        .await?;
+    validate::put(&request).map_err(status::of)?;
+    if request.prev_kv {
+        // Boxed, so that it takes no space in the future of each put.
+        return Box::pin(call.propose_for_rows(request)).await;
+    }
+    reply::message(&call.propose(request).await?)
+}
+
+pub(super) async fn delete_range(
+    call: &Call,
+    request: DeleteRangeRequest,
+) -> Result<Response<ReplyBody>, Status> {
+    validate::delete_range(&request).map_err(status::of)?;
+    call.propose_for_rows(request).await
+}
+
+pub(super) async fn txn(call: &Call, request: TxnRequest) -> Result<Response<ReplyBody>, Status> {
+    let worker = &call.worker;
+    let engine = &worker.engine;
+    engine
+        .make_room(txn_cost(&request), &worker.completions)
+        .await?;
+    validate::txn(&request, engine.limits.txn_ops_max).map_err(status::of)?;
+    let kind = txn_kind(&request);
+    if kind == TxnKind::Write {
+        if trial::is_needed(&request) {
+            Box::pin(call.try_txn(&request)).await?;
+        }
+        return call.propose_for_rows(request).await;
+    }
+    if kind == TxnKind::LinearizableRead {
+        worker.barrier(call.options.timeout).await?;
+    }
+    let right = call.begin_read(|user| authorize::txn(user, &engine.leases.read(), &request));
+    let right = right.await?;
+    // The response is encoded within the read, because encoding a long one takes time.
+    let for_header = engine.clone();
+    let before = engine.clock.now();
+    let read = call.look_up(move |reader| {
+        let (mut answer, operations) = ferrod_store::read_txn(reader, &request)?;
+        for_header.fill(&mut answer.header);
+        Ok((ferrod_framing::encode_frame(&answer), operations))
+    });
+    let read = read.await?;
+    let now = engine.clock.now();
+    let took = now.saturating_sub(before).as_secs_f64();
+    let durations = &engine.metrics.server.request_duration_seconds;
+    durations.observe(Operation::ReadonlyTxn, read.is_ok(), took);
+    let (frame, operations) = read.map_err(|error| status::of_store(&engine.recovery, error))?;
+    right.confirm(engine)?;
+    engine.count(&operations);
+    let frame = frame?;
+    let response = ReadResponse::Txn {
+        bytes: frame.len() - PREFIX_BYTES,
+    };
+    call.warn_if_slow_read(now.saturating_sub(call.began), response);
+    Ok(call.encoded(VecDeque::from([frame])))
+}
+
+pub(super) async fn compact(
+    call: &Call,
+    request: CompactionRequest,
+) -> Result<CompactionResponse, Status> {
+    let engine = call.worker.engine.clone();
+    let physical = request.physical;
+    let answer = call.propose(request).await;
+    // If the revision was already compacted, the deletes of that compaction may still be running.
+    let waits = match &answer {
+        Ok(_) => physical,
+        Err(error) => physical && *error == RequestError::Api(ApiError::Compacted),
+    };
+    if waits {
+        engine.wait_compacted(engine.views.load().compacted()).await;
+    }
+    Ok(answer?)
+}

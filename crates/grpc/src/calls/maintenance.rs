@@ -1,0 +1,183 @@
+//! State of this member, alarms, digests, defragmentation.
+
+use ferrod_config::version;
+use ferrod_gotext::{GoDuration, format_size};
+use ferrod_mvcc::Reader;
+use ferrod_node::MemberId;
+use ferrod_proto::ApiError;
+use ferrod_proto::etcdserverpb::{
+    AlarmMember, AlarmRequest, AlarmResponse, AlarmType, DefragmentRequest, DefragmentResponse,
+    HashKvRequest, HashKvResponse, HashRequest, HashResponse, MoveLeaderRequest,
+    MoveLeaderResponse, StatusRequest, StatusResponse,
+};
+use ferrod_requests::flush_applied;
+use ferrod_store::Alarms;
+use tonic::Status;
+
+use super::dispatch::Call;
+use super::downgrade;
+use super::status::{of, of_read};
+use ferrod_engine::Engine;
+
+pub(super) async fn alarm(call: &Call, request: AlarmRequest) -> Result<AlarmResponse, Status> {
+    Ok(call.propose(request).await?)
+}
+
+pub(super) async fn status(call: &Call, _request: StatusRequest) -> Result<StatusResponse, Status> {
+    let engine = &call.worker.engine;
+    let state = engine.node.status();
+    let cluster = engine.cluster.load();
+    let sizes = engine.backend_sizes()?;
+    let mut errors = Vec::new();
+    if state.soft.leader.known().is_none() {
+        errors.push(ApiError::NoLeader.text().to_owned());
+    }
+    errors.extend(
+        cluster
+            .alarms
+            .list(AlarmType::None as i32)
+            .iter()
+            .map(alarm_text),
+    );
+    Ok(StatusResponse {
+        header: Some(engine.header(engine.views.load().revision())),
+        version: version::ETCD_VERSION.to_owned(),
+        db_size: signed(sizes.allocated_bytes),
+        leader: state.soft.leader.0,
+        raft_index: state.committed.0,
+        raft_term: state.soft.term.0,
+        raft_applied_index: state.applied.0,
+        errors,
+        db_size_in_use: signed(sizes.used_bytes),
+        is_learner: engine.is_learner(),
+        storage_version: cluster.version.clone().unwrap_or_default(),
+        db_size_quota: engine.limits.quota_shown,
+        downgrade_info: Some(downgrade::info(&cluster)),
+    })
+}
+
+fn signed(bytes: u64) -> i64 {
+    i64::try_from(bytes).unwrap_or(i64::MAX)
+}
+
+/// Source: protobuf's text form of `AlarmMember`.
+fn alarm_text(alarm: &AlarmMember) -> String {
+    format!("memberID:{} alarm:{}", alarm.member_id, Alarms::name(alarm))
+}
+
+pub(super) async fn move_leader(
+    call: &Call,
+    request: MoveLeaderRequest,
+) -> Result<MoveLeaderResponse, Status> {
+    let engine = &call.worker.engine;
+    let target = MemberId(request.target_id);
+    engine.move_leader(target, call.options.timeout).await?;
+    // Clients know this answer without a header.
+    Ok(MoveLeaderResponse { header: None })
+}
+
+pub(super) async fn defragment(
+    call: &Call,
+    _request: DefragmentRequest,
+) -> Result<DefragmentResponse, Status> {
+    let engine = &call.worker.engine;
+    let disk = &engine.metrics.disk;
+    let (inflight, durations) = (
+        disk.defrag_inflight.clone(),
+        disk.backend_defrag_duration_seconds.clone(),
+    );
+    let stopped = call.worker.services.serving.stop_for_defragmentation();
+    let of_thread = engine.clone();
+    // This runs on the other thread, which finishes even if the client cancels the call.
+    let done = off_thread(move || {
+        let _stopped = stopped;
+        inflight.inc();
+        let timer = durations.start_timer();
+        let done = defragment_and_log(&of_thread);
+        timer.observe_duration();
+        inflight.dec();
+        done
+    });
+    let done = done.await?;
+    done.map_err(|error| of_read(&engine.recovery, error))?;
+    // Clients know this answer without a header.
+    Ok(DefragmentResponse { header: None })
+}
+
+/// Defragments the backend, with the messages and the fields of etcd, which tools search for.
+fn defragment_and_log(engine: &Engine) -> Result<(), ferrod_mvcc::Error> {
+    tracing::info!("starting defragment");
+    let (began, before) = (engine.clock.now(), engine.backend.sizes()?);
+    tracing::info!(
+        "current-db-size-bytes" = before.allocated_bytes,
+        "current-db-size" = format_size(before.allocated_bytes),
+        "current-db-size-in-use-bytes" = before.used_bytes,
+        "current-db-size-in-use" = format_size(before.used_bytes),
+        "defragmenting"
+    );
+    engine.backend.defragment()?;
+    let after = engine.backend.sizes()?;
+    tracing::info!(
+        "current-db-size-bytes-diff" = signed(after.allocated_bytes) - signed(before.allocated_bytes),
+        "current-db-size-bytes" = after.allocated_bytes,
+        "current-db-size" = format_size(after.allocated_bytes),
+        "current-db-size-in-use-bytes-diff" = signed(after.used_bytes) - signed(before.used_bytes),
+        "current-db-size-in-use-bytes" = after.used_bytes,
+        "current-db-size-in-use" = format_size(after.used_bytes),
+        took = %GoDuration::from(engine.clock.now().saturating_sub(began)),
+        "finished defragmenting directory"
+    );
+    tracing::info!("finished defragment");
+    Ok(())
+}
+
+pub(super) async fn hash(call: &Call, _request: HashRequest) -> Result<HashResponse, Status> {
+    let engine = call.worker.engine.clone();
+    // Part of what is hashed is read from the backend alone.
+    if !flush_applied(&engine.views, engine.limits.request_timeout).await {
+        return Err(of(ApiError::Timeout));
+    }
+    let durations = engine.metrics.mvcc.hash_duration_seconds.clone();
+    let walk = move |reader: &mut Reader| {
+        let _timer = durations.start_timer();
+        let view = reader.view();
+        reader.digest(&view)
+    };
+    let long_reads = &call.worker.long_reads;
+    let digest = long_reads.walk(&call.limits, walk).await?;
+    let digest = digest.map_err(|error| of_read(&engine.recovery, error))?;
+    Ok(HashResponse {
+        header: Some(engine.header(engine.views.load().revision())),
+        hash: digest,
+    })
+}
+
+pub(super) async fn hash_kv(call: &Call, request: HashKvRequest) -> Result<HashKvResponse, Status> {
+    let engine = call.worker.engine.clone();
+    let durations = engine.metrics.mvcc.hash_rev_duration_seconds.clone();
+    let walk = move |reader: &mut Reader| {
+        let _timer = durations.start_timer();
+        let view = reader.view();
+        reader.hash_kv(&view, request.revision)
+    };
+    let long_reads = &call.worker.long_reads;
+    let hash = long_reads
+        .walk(&call.limits, walk)
+        .await?
+        .map_err(|error| of_read(&engine.recovery, error))?;
+    Ok(HashKvResponse {
+        header: Some(engine.header(engine.views.load().revision())),
+        hash: hash.hash,
+        compact_revision: hash.compact_revision,
+        hash_revision: hash.hash_revision,
+    })
+}
+
+/// Runs what walks over much data, away from the threads that serve.
+async fn off_thread<R: Send + 'static>(
+    work: impl FnOnce() -> R + Send + 'static,
+) -> Result<R, Status> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|_| of(ApiError::Stopped))
+}

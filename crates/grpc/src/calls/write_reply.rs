@@ -1,0 +1,94 @@
+//! Writes whose responses contain rows. The memory and the time that they take when they are
+//! applied do not follow from their size, so both are bounded here.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use ferrod_mvcc::{Reader, WorkLimit};
+use ferrod_proto::etcdserverpb::TxnRequest;
+use ferrod_replica::ResponseMeter;
+use ferrod_store::trial::{self, Excess};
+use ferrod_store::{Answer, authorize};
+use http::Response;
+use tonic::Status;
+
+use super::dispatch::Call;
+use super::propose::{LogRequest, mismatched};
+use super::reply::{self, ReplyBody};
+use super::status;
+use crate::limits::long_reads::SHORT_READ_BYTES;
+use crate::limits::unsent::Room;
+
+impl Call {
+    /// Proposes a write of the user, and responds with its rows, which count as unsent from the
+    /// moment when they are read. Waits first if the client has not read earlier ones.
+    ///
+    /// # Errors
+    /// As [`Call::propose`]; `ResourceExhausted` if the write was applied without its response.
+    pub(super) async fn propose_for_rows<Q: LogRequest>(
+        &self,
+        request: Q,
+    ) -> Result<Response<ReplyBody>, Status> {
+        let (engine, unsent) = (&self.worker.engine, &self.limits.unsent_of_writes);
+        if !unsent.has_room(Room::Much) {
+            // This is rare, and the future of each transaction would need space for it.
+            Box::pin(unsent.room(Room::Much)).await;
+        }
+        let rows: Arc<dyn ResponseMeter> = Arc::new(unsent.begin());
+        let (completions, timeout) = (&self.worker.completions, self.options.timeout);
+        let proposed = engine.propose_metered(
+            &self.user,
+            request.into_request(),
+            completions,
+            timeout,
+            Some(&rows),
+        );
+        let mut response = match proposed.await? {
+            Answer::TooLong(_) => return Err(status::applied_without_response()),
+            answer => Q::response_in(answer).ok_or_else(mismatched)?,
+        };
+        engine.fill(Q::header_of(&mut response));
+        let frame = ferrod_framing::encode_frame(&response)?;
+        let unsent = unsent.add(frame.len());
+        Ok(reply::encoded_message(VecDeque::from([frame]), unsent))
+    }
+
+    /// Tries the reads of a transaction that writes, see [`trial`].
+    ///
+    /// # Errors
+    /// `ResourceExhausted` with the limit that it exceeds; those of a read.
+    pub(super) async fn try_txn(&self, request: &TxnRequest) -> Result<(), Status> {
+        let request = Arc::new(request.clone());
+        if self.try_on_newest_view(&request).await.is_err() {
+            // This member may lag behind a delete, or behind a grant of rights.
+            self.worker.barrier(self.options.timeout).await?;
+            self.try_on_newest_view(&request).await?;
+        }
+        Ok(())
+    }
+
+    async fn try_on_newest_view(&self, request: &Arc<TxnRequest>) -> Result<(), Status> {
+        let (worker, engine) = (&self.worker, &self.worker.engine);
+        // No row reaches the client from here, and the log checks the rights again.
+        let right = self.begin_read(|user| authorize::txn(user, &engine.leases.read(), request));
+        drop(right.await?);
+        let request = request.clone();
+        let run = move |reader: &mut Reader| trial::run(reader, &request);
+        let tried = match worker.read(|reader| reader.within(WorkLimit::of(SHORT_READ_BYTES), &run))
+        {
+            Some(tried) => Some(tried),
+            None => {
+                worker
+                    .long_reads
+                    .read_within_limit(&self.limits, run)
+                    .await?
+            }
+        };
+        let tried = tried.ok_or_else(status::txn_reads_too_much)?;
+        match tried.map_err(|error| status::of_store(&engine.recovery, error))? {
+            None => Ok(()),
+            Some(Excess::Response(bytes)) => Err(status::response_too_long(bytes)),
+            Some(Excess::KeptValues) => Err(status::txn_keeps_too_much()),
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! What a client may take of a member's memory and time.
+
+pub(crate) mod connection;
+pub(crate) mod long_reads;
+pub(crate) mod password_work;
+pub(crate) mod unfinished;
+pub(crate) mod unsent;

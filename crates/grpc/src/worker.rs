@@ -1,0 +1,141 @@
+//! State of one runtime, used only by that runtime's connections.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrod_mvcc::Reader;
+use ferrod_replica::{CompletionQueue, Completions, WatchStreams};
+use ferrod_requests::RequestError;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::call_services::CallServices;
+use crate::client_versions::ClientVersions;
+use crate::limits::connection::ConnectionLimits;
+use crate::limits::long_reads::LongReads;
+use ferrod_engine::Engine;
+
+/// How often a runtime releases its views of the backend.
+const UPKEEP_INTERVAL: Duration = Duration::from_millis(500);
+
+/// State of one runtime. Only its thread uses it, so its locks never block.
+pub struct Worker {
+    pub(crate) engine: Arc<Engine>,
+    /// Shared by all runtimes.
+    pub(crate) services: Arc<CallServices>,
+    pub(crate) completions: Arc<CompletionQueue>,
+    /// The watch streams of this runtime.
+    pub watch_streams: WatchStreams,
+    /// Shared by all runtimes.
+    pub(crate) long_reads: Arc<LongReads>,
+    pub(crate) client_versions: ClientVersions,
+    reader: Mutex<Reader>,
+    stopping: watch::Receiver<bool>,
+}
+
+impl Worker {
+    /// `stopping` becomes true when the member stops.
+    pub fn new(
+        engine: Arc<Engine>,
+        services: Arc<CallServices>,
+        completions: Arc<CompletionQueue>,
+        watch_streams: WatchStreams,
+        long_reads: Arc<LongReads>,
+        stopping: watch::Receiver<bool>,
+    ) -> Worker {
+        let reader = Mutex::new(engine.views.reader());
+        Worker {
+            engine,
+            services,
+            completions,
+            watch_streams,
+            long_reads,
+            client_versions: ClientVersions::default(),
+            reader,
+            stopping,
+        }
+    }
+
+    /// The limits of a new connection from this address.
+    pub fn connection_limits(&self, remote: Option<SocketAddr>) -> ConnectionLimits {
+        self.long_reads.connection_limits(remote)
+    }
+
+    /// Waits until the member stops.
+    pub(crate) fn stopped(&self) -> impl Future<Output = ()> + Send + use<> {
+        let mut stopping = self.stopping.clone();
+        async move {
+            // Without a sender, the member has stopped.
+            let _gone = stopping.wait_for(|stopping| *stopping).await;
+        }
+    }
+
+    /// Reads on the thread of this runtime. It blocks the runtime, so the read must be short.
+    pub(crate) fn read<R>(&self, read: impl FnOnce(&mut Reader) -> R) -> R {
+        read(&mut self.reader.lock())
+    }
+
+    /// Waits until a read on this member is linearizable.
+    pub(crate) async fn barrier(&self, timeout: Option<Duration>) -> Result<(), RequestError> {
+        self.engine
+            .barrier_by(Some(&self.completions), timeout)
+            .await
+    }
+
+    /// Completes the requests, reads and watches of this runtime. Never returns.
+    pub async fn run_completions(self: Arc<Worker>) {
+        loop {
+            let completions = self.completions.take().await;
+            self.complete(completions);
+        }
+    }
+
+    /// Completes what is ready now, without waiting.
+    pub(crate) fn run_ready_completions(&self) {
+        self.complete(self.completions.take_ready());
+    }
+
+    fn complete(&self, completions: Completions) {
+        // Watchers get the events first: a client that has received its response and then begins to
+        // watch must not see its own write. But the watch streams are woken last, because sending
+        // events can take much longer. The next requests of the clients are written to disk
+        // meanwhile.
+        let are_for_watchers = completions.are_for_watchers();
+        if are_for_watchers {
+            self.watch_streams.feed(&completions);
+        }
+        completions.deliver();
+        if are_for_watchers {
+            self.watch_streams.wake_ready();
+        }
+    }
+
+    /// Sends missed events to slow watchers, in steps, so that other tasks run in between. Never
+    /// returns.
+    pub async fn run_catch_up(self: Arc<Worker>) {
+        loop {
+            self.watch_streams.behind().await;
+            while self.watch_streams.catch_up() {
+                tokio::task::yield_now().await;
+            }
+        }
+    }
+
+    /// Regularly releases the views of the backend, because each prevents that pages are reused,
+    /// and the next read may come much later. Also lets watch streams check their rights when users
+    /// or roles have changed. Never returns.
+    pub async fn run_upkeep(self: Arc<Worker>) {
+        let mut interval = tokio::time::interval(UPKEEP_INTERVAL);
+        let mut auth = self.engine.cluster.auth_version();
+        loop {
+            interval.tick().await;
+            let latest = self.engine.cluster.auth_version();
+            if std::mem::replace(&mut auth, latest) != latest {
+                self.watch_streams.wake_all();
+            }
+            self.reader.lock().idle();
+            self.watch_streams.release_view();
+        }
+    }
+}
