@@ -24,7 +24,7 @@ mod propose;
 mod range_reply;
 mod range_stream;
 pub mod reply;
-mod request_body;
+pub(crate) mod request_body;
 mod slow_calls;
 mod snapshot;
 pub mod status;

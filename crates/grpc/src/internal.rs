@@ -15,6 +15,7 @@ pub use crate::limits::unfinished::{
     TooManyUnfinished, UnfinishedOfConnection, UnfinishedRequest, UnfinishedRequests,
 };
 pub use crate::limits::unsent::{Room, UnsentResponses};
+pub use crate::service::{WorkerRuntime, service};
 pub use crate::serving::ServingState;
 pub use crate::spans::{SpanQueue, Tracer, export as export_spans};
 pub use crate::worker::Worker;

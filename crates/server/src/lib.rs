@@ -1,6 +1,7 @@
 //! The server: runs a member of a cluster, and serves the gRPC API of etcd.
 //!
 //! [`run`] runs a member with a configuration from `ferrod-config` until a signal stops it.
+//! [`EmbeddedMember`] runs one inside another program.
 //!
 //! ```no_run
 //! use ferrod_config::{ProcessInput, Startup};
@@ -37,4 +38,4 @@ mod serve;
 
 pub use compat::*;
 pub use error::Error;
-pub use member::{DiscoveryFailure, Ended, JoinByDiscovery, Signal, run};
+pub use member::{DiscoveryFailure, EmbeddedMember, Ended, JoinByDiscovery, Signal, run};

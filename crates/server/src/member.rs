@@ -4,6 +4,8 @@ mod announce;
 mod data_dir;
 mod discovery;
 mod election;
+mod embedded;
+mod host;
 mod join;
 mod level;
 mod listeners;
@@ -25,7 +27,10 @@ use ferrod_config::Config;
 use crate::error::Error;
 use data_dir::DataDir;
 pub use discovery::{DiscoveryFailure, JoinByDiscovery};
+pub use embedded::EmbeddedMember;
+use host::Host;
 use listeners::Listeners;
+use open::Opened;
 use service::RunningMember;
 pub use signals::Signal;
 
@@ -53,13 +58,24 @@ pub fn run(config: &Config, join: JoinByDiscovery, release_memory: fn()) -> Resu
     #[cfg(feature = "failpoints")]
     crate::failpoints::start()?;
     ferrod_http::descriptors::raise_limit();
+    let ended = run_in(Host::Process, config, join, release_memory)?;
+    Ok(ended.expect("only a program stops a member without a signal"))
+}
+
+/// As [`run`]. Returns `None` if the program around the member has stopped it.
+fn run_in(
+    host: Host,
+    config: &Config,
+    join: JoinByDiscovery,
+    release_memory: fn(),
+) -> Result<Option<Ended>, Error> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .map_err(|source| Error::system("start the runtime", source))?;
     // This is boxed so that it is compiled once, and not for each function of the runtime that
     // polls it.
-    let life: Pin<Box<dyn Future<Output = _>>> = Box::pin(live(config, join, release_memory));
+    let life: Pin<Box<dyn Future<Output = _>>> = Box::pin(live(host, config, join, release_memory));
     let ended = runtime.block_on(life);
     // Work on other threads, such as a look-up in DNS, is not worth waiting for.
     runtime.shutdown_background();
@@ -67,10 +83,61 @@ pub fn run(config: &Config, join: JoinByDiscovery, release_memory: fn()) -> Resu
 }
 
 async fn live(
+    mut host: Host,
     config: &Config,
     join: JoinByDiscovery,
     release_memory: fn(),
-) -> Result<Ended, Error> {
+) -> Result<Option<Ended>, Error> {
+    // Until its log runs, a member has no threads, and may be dropped wherever it waits.
+    let started = tokio::select! {
+        biased;
+        started = start(config, join) => started?,
+        () = host.abandoned() => return Ok(None),
+    };
+    let Started {
+        discovered,
+        listeners,
+        dir: _locked,
+        opened,
+        initialized,
+        first_count,
+    } = started;
+    let config = discovered.as_ref().unwrap_or(config);
+    release_memory();
+    if config.storage.lock_memory {
+        memory::lock()?;
+    }
+    let members_count = opened.members_count().max(first_count);
+    announce::server(&opened.engine);
+    let mut service =
+        RunningMember::begin(config, &host, opened, listeners, initialized, members_count)?;
+    match service.serve(&mut host).await {
+        Ok(ended) => service.stop(ended).await.map(|()| ended),
+        Err(error) => {
+            // A program goes on, so the threads must end before the directory is unlocked.
+            if let Host::Program { .. } = host {
+                let _after_the_first = service.close().await;
+            }
+            Err(error)
+        }
+    }
+}
+
+/// A member whose log has begun to run.
+struct Started {
+    /// The configuration with what a discovery service has added.
+    discovered: Option<Config>,
+    listeners: Listeners,
+    /// Holds the locks on the directories.
+    dir: DataDir,
+    opened: Opened,
+    /// Whether the directory had data before.
+    initialized: bool,
+    /// The number of members of a new cluster.
+    first_count: usize,
+}
+
+async fn start(config: &Config, join: JoinByDiscovery) -> Result<Started, Error> {
     let runtimes_count = std::thread::available_parallelism().map_or(1, usize::from);
     announce::listeners(config);
     let listeners = Listeners::bind(config)?;
@@ -92,7 +159,6 @@ async fn live(
         false => Some(join::identify(config, listeners.dialer()).await?),
     };
     let first_count = new.as_ref().map_or(0, |new| new.first.len());
-    // This holds the locks on the directories until the end.
     let dir = DataDir::claim(config, marker.is_some())?;
     let opener = recovery::MemberOpener {
         config,
@@ -102,14 +168,12 @@ async fn live(
         listeners: &listeners,
     };
     let opened = opener.open(marker).await?;
-    release_memory();
-    if config.storage.lock_memory {
-        memory::lock()?;
-    }
-    let members_count = opened.members_count().max(first_count);
-    announce::server(&opened.engine);
-    let mut service = RunningMember::begin(config, opened, listeners, initialized, members_count)?;
-    let ended = service.serve().await?;
-    service.stop(ended).await?;
-    Ok(ended)
+    Ok(Started {
+        discovered,
+        listeners,
+        dir,
+        opened,
+        initialized,
+        first_count,
+    })
 }

@@ -230,7 +230,9 @@ fn check(package: &Package, allowed: &[&str], in_tests: &[&str]) -> Vec<String> 
         // Feature `mutants` asks the outermost crate which mutant a simulation has switched on; no
         // program has the feature.
         let mutants = dependency.optional && on == "env";
-        let may = allowed.contains(&on) || (dev && in_tests.contains(&on)) || mutants;
+        // Only the server can run the member that the example of `grpc` needs.
+        let example = dev && (name, on) == ("grpc", "server");
+        let may = allowed.contains(&on) || (dev && in_tests.contains(&on)) || mutants || example;
         if ours && !may {
             faults.push(format!("{name} may not depend on {on}"));
         }

@@ -52,12 +52,27 @@ pub fn answer(
     common_name: Option<&Arc<str>>,
     request: Request<Incoming>,
 ) -> impl Future<Output = Response<ReplyBody>> + Send + use<> {
+    answer_with(
+        worker,
+        limits,
+        common_name,
+        request.map(RequestBody::Network),
+    )
+}
+
+/// As [`answer`], with the body of any server.
+pub(crate) fn answer_with(
+    worker: Arc<Worker>,
+    limits: Arc<ConnectionLimits>,
+    common_name: Option<&Arc<str>>,
+    request: Request<RequestBody>,
+) -> impl Future<Output = Response<ReplyBody>> + Send + use<> {
     let (parts, body) = request.into_parts();
     let (path, headers) = (parts.uri.path(), &parts.headers);
     let Some(rpc) = Rpc::from_path(path) else {
         return Either::Left(ready(reply::error(&unknown(path))));
     };
-    let (body, is_tentative) = (RequestBody::Network(body), false);
+    let is_tentative = false;
     let answered = call(
         worker,
         limits,
@@ -95,8 +110,8 @@ pub(super) fn call(
     };
     call.audited = record.audited();
     // Calls of this process only inherit the header.
-    call.compresses =
-        call.options.encoding == Encoding::Gzip && matches!(body, RequestBody::Network(_));
+    call.compresses = call.options.encoding == Encoding::Gzip
+        && matches!(body, RequestBody::Network(_) | RequestBody::Other(_));
     Either::Right(async move {
         if call.worker.services.held_calls.holds(rpc)
             && let Err(stopped) = Box::pin(wait_until_ready(&call.worker)).await
@@ -487,14 +502,20 @@ const SERVICES: [&str; 9] = [
     "grpc.health.v1.Health",
 ];
 
+fn service_and_method(path: &str) -> (&str, &str) {
+    let names = path.trim_start_matches('/').split_once('/');
+    names.unwrap_or((path, ""))
+}
+
+/// Whether a path belongs to one of the services, even if that has no such method.
+pub(crate) fn is_known_service(path: &str) -> bool {
+    SERVICES.contains(&service_and_method(path).0)
+}
+
 fn unknown(path: &str) -> Status {
-    let (service, method) = path
-        .trim_start_matches('/')
-        .split_once('/')
-        .unwrap_or((path, ""));
-    let is_known = SERVICES.contains(&service);
+    let (service, method) = service_and_method(path);
     let (service, method) = (excerpt(service), excerpt(method));
-    Status::unimplemented(if is_known {
+    Status::unimplemented(if is_known_service(path) {
         format!("unknown method {method} for service {service}")
     } else {
         format!("unknown service {service}")

@@ -15,22 +15,33 @@ pub(crate) type FramedMessages = Pin<Box<dyn Stream<Item = Bytes> + Send>>;
 pub(crate) enum RequestBody {
     /// From a client that uses gRPC.
     Network(Incoming),
+    /// The same, by way of a server that is not ours.
+    Other(tonic::body::Body),
     /// The only message of a call of this process, or `None` after it was read.
     Message(Option<Bytes>),
     /// The messages of a call of this process.
     Stream(FramedMessages),
 }
 
+/// The client has cancelled the call, or its connection has failed.
+#[derive(Debug)]
+pub(crate) struct BrokenBody;
+
 impl Body for RequestBody {
     type Data = Bytes;
-    type Error = hyper::Error;
+    type Error = BrokenBody;
 
     fn poll_frame(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, BrokenBody>>> {
         let message = match self.get_mut() {
-            RequestBody::Network(body) => return Pin::new(body).poll_frame(cx),
+            RequestBody::Network(body) => {
+                return Pin::new(body).poll_frame(cx).map_err(|_| BrokenBody);
+            }
+            RequestBody::Other(body) => {
+                return Pin::new(body).poll_frame(cx).map_err(|_| BrokenBody);
+            }
             RequestBody::Message(message) => message.take(),
             RequestBody::Stream(messages) => ready!(messages.as_mut().poll_next(cx)),
         };
@@ -40,6 +51,7 @@ impl Body for RequestBody {
     fn is_end_stream(&self) -> bool {
         match self {
             RequestBody::Network(body) => body.is_end_stream(),
+            RequestBody::Other(body) => body.is_end_stream(),
             RequestBody::Message(message) => message.is_none(),
             RequestBody::Stream(_) => false,
         }
@@ -48,6 +60,7 @@ impl Body for RequestBody {
     fn size_hint(&self) -> SizeHint {
         match self {
             RequestBody::Network(body) => body.size_hint(),
+            RequestBody::Other(body) => body.size_hint(),
             RequestBody::Message(_) | RequestBody::Stream(_) => SizeHint::default(),
         }
     }

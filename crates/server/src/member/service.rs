@@ -14,14 +14,15 @@ use futures_util::FutureExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::host::Host;
 use super::level::LevelKeeper;
 use super::listeners::{ClientListeners, Listeners};
 use super::open::Opened;
 use super::recovery::{self, first_start, unclean_shutdowns};
-use super::signals::Signals;
+use super::signals::Signal;
 use super::upkeep;
 use super::versions::VersionMonitor;
-use super::{Ended, announce, election, supervisor};
+use super::{Ended, announce, election};
 use crate::dashboard;
 use crate::error::Error;
 use crate::http_api::HttpState;
@@ -54,13 +55,14 @@ impl<'m> RunningMember<'m> {
     /// If a thread cannot be created.
     pub(super) fn begin(
         config: &'m Config,
+        host: &Host,
         mut opened: Opened,
         mut listeners: Listeners,
         had_data: bool,
         members_count: usize,
     ) -> Result<RunningMember<'m>, Error> {
         // This comes first, because signals stop the member without an error from now on.
-        let ends = StopEvents::of(&opened)?;
+        let ends = StopEvents::of(host, &opened)?;
         let inboxes = opened.take_inboxes();
         let (stop, stopping) = watch::channel(false);
         let runtimes = start_runtimes(&opened, &stopping)?;
@@ -110,11 +112,12 @@ impl<'m> RunningMember<'m> {
         })
     }
 
-    /// Serves clients as soon as the member is ready. Returns the reason to stop.
+    /// Serves clients as soon as the member is ready. Returns the reason to stop; `None` if
+    /// it is a request of the program around the member.
     ///
     /// # Errors
     /// The error after which the member must not continue.
-    pub(super) async fn serve(&mut self) -> Result<Ended, Error> {
+    pub(super) async fn serve(&mut self, host: &mut Host) -> Result<Option<Ended>, Error> {
         let engine = &self.opened.engine;
         // A recovering member refuses all requests of clients with the reason.
         if engine.recovery.is_recovering() {
@@ -161,8 +164,7 @@ impl<'m> RunningMember<'m> {
             .spawn(versions.run(self.config.downgrade_check_time).boxed());
         self.client_listeners.open_for_clients();
         tracing::info!("ready to serve client requests");
-        announce::invite(self.config);
-        supervisor::ready();
+        host.ready(self.config, self.runtimes.service(self.stop.subscribe()));
         self.ends.first(&mut self.client_listeners).await
     }
 
@@ -170,28 +172,37 @@ impl<'m> RunningMember<'m> {
     ///
     /// # Errors
     /// The error of the log or the database.
-    pub(super) async fn stop(self, ended: Ended) -> Result<(), Error> {
+    pub(super) async fn stop(self, ended: Option<Ended>) -> Result<(), Error> {
         let config = self.config;
         match ended {
-            Ended::Signal(signal) => {
+            Some(Ended::Signal(signal)) => {
                 tracing::info!(signal = signal.word(), "received signal; shutting down");
             }
-            Ended::Removed => say_removed(config),
+            Some(Ended::Removed) => say_removed(config),
+            None => {}
         }
         config.closing_event("closing etcd server").emit();
+        let cluster = self.opened.engine.cluster.clone();
+        self.close().await?;
+        // The level may have risen just now. If this fails, the next start records it.
+        let _unrecorded = level_file::record(&config.member_dir(), cluster.level());
+        unclean_shutdowns::record_clean_shutdown(&config.member_dir());
+        config.closing_event("closed etcd server").emit();
+        Ok(())
+    }
+
+    /// Ends all threads of the member.
+    ///
+    /// # Errors
+    /// The error of the log or the database.
+    pub(super) async fn close(self) -> Result<(), Error> {
         // This fails only if all runtimes have ended.
         let _ended = self.stop.send(true);
         stop_runtimes(self.runtimes).await;
         self.opened.services.write_call_records().await;
         // The last responses of this member and of others may depend on these tasks.
         drop(self.upkeep);
-        let cluster = self.opened.engine.cluster.clone();
-        self.opened.close(self.peers)?;
-        // The level may have risen just now. If this fails, the next start records it.
-        let _unrecorded = level_file::record(&config.member_dir(), cluster.level());
-        unclean_shutdowns::record_clean_shutdown(&config.member_dir());
-        config.closing_event("closed etcd server").emit();
-        Ok(())
+        self.opened.close(self.peers)
     }
 }
 
@@ -253,24 +264,27 @@ fn note_behind(held_calls: &HeldCalls, member_dir: &Path, ahead: &BTreeSet<u64>)
 
 /// The events that stop a member.
 struct StopEvents {
-    signals: Signals,
+    requested: Pin<Box<dyn Future<Output = Option<Signal>>>>,
     removed: Pin<Box<dyn Future<Output = ()>>>,
     fatal: Pin<Box<dyn Future<Output = Error>>>,
 }
 
 impl StopEvents {
-    fn of(opened: &Opened) -> Result<StopEvents, Error> {
+    fn of(host: &Host, opened: &Opened) -> Result<StopEvents, Error> {
         Ok(StopEvents {
-            signals: Signals::new()?,
+            requested: host.stop_requested()?,
             removed: Box::pin(opened.removed()),
             fatal: Box::pin(opened.fatal()),
         })
     }
 
-    async fn first(&mut self, client_listeners: &mut ClientListeners<'_>) -> Result<Ended, Error> {
+    async fn first(
+        &mut self,
+        client_listeners: &mut ClientListeners<'_>,
+    ) -> Result<Option<Ended>, Error> {
         tokio::select! {
-            signal = self.signals.next() => Ok(Ended::Signal(signal)),
-            () = &mut self.removed => Ok(Ended::Removed),
+            signal = &mut self.requested => Ok(signal.map(Ended::Signal)),
+            () = &mut self.removed => Ok(Some(Ended::Removed)),
             fatal = &mut self.fatal => Err(fatal),
             failed = client_listeners.failed() => Err(failed),
         }

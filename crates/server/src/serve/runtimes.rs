@@ -15,7 +15,8 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
 
 use super::ConnectionServer;
-use ferrod_grpc::internal::Worker;
+use ferrod_grpc::EtcdService;
+use ferrod_grpc::internal::{self, Worker, WorkerRuntime};
 
 /// Niceness of the threads for long reads. If all processors are busy, such a thread gets about a
 /// quarter of the time of another one.
@@ -25,13 +26,12 @@ const READ_NICENESS: i32 = 6;
 pub(crate) struct Runtimes {
     slots: Vec<RuntimeSlot>,
     threads: parking_lot::Mutex<Vec<JoinHandle<()>>>,
-    workers: Vec<Weak<Worker>>,
 }
 
 /// One runtime, as the accept loop uses it.
 struct RuntimeSlot {
     connections: UnboundedSender<NewConnection>,
-    open: Arc<AtomicUsize>,
+    runtime: WorkerRuntime,
 }
 
 /// An accepted connection on its way to its runtime.
@@ -50,7 +50,6 @@ impl Runtimes {
     ) -> io::Result<Runtimes> {
         let mut slots = Vec::new();
         let mut threads = Vec::new();
-        let known = workers.iter().map(Arc::downgrade).collect();
         for (number, worker) in workers.into_iter().enumerate() {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
@@ -60,9 +59,17 @@ impl Runtimes {
                 .build()?;
             let (connections, inbox) = unbounded_channel();
             let open = Arc::new(AtomicUsize::new(0));
+            slots.push(RuntimeSlot {
+                connections,
+                runtime: WorkerRuntime {
+                    worker: Arc::downgrade(&worker),
+                    handle: runtime.handle().clone(),
+                    open: open.clone(),
+                },
+            });
             let connection_loop = ConnectionLoop {
                 worker,
-                open: open.clone(),
+                open,
                 stop: stop.clone(),
             };
             let thread = std::thread::Builder::new()
@@ -72,19 +79,24 @@ impl Runtimes {
                     // A defragmentation or a hash can take minutes, and may be abandoned.
                     runtime.shutdown_background();
                 })?;
-            slots.push(RuntimeSlot { connections, open });
             threads.push(thread);
         }
         Ok(Runtimes {
             slots,
             threads: parking_lot::Mutex::new(threads),
-            workers: known,
         })
     }
 
     /// The workers, for metrics. They are dropped when their threads end.
     pub(crate) fn workers(&self) -> Vec<Weak<Worker>> {
-        self.workers.clone()
+        let slots = self.slots.iter();
+        slots.map(|slot| slot.runtime.worker.clone()).collect()
+    }
+
+    /// The gRPC API on these runtimes, for connections that another server accepts.
+    pub(crate) fn service(&self, stopping: watch::Receiver<bool>) -> EtcdService {
+        let runtimes = self.slots.iter().map(|slot| slot.runtime.clone());
+        internal::service(runtimes.collect(), stopping)
     }
 
     /// Assigns a connection to the runtime with the fewest connections: clients are few and their
@@ -98,9 +110,9 @@ impl Runtimes {
         let fewest = self
             .slots
             .iter()
-            .min_by_key(|slot| slot.open.load(Ordering::Relaxed));
+            .min_by_key(|slot| slot.runtime.open.load(Ordering::Relaxed));
         if let Some(slot) = fewest {
-            let guard = ConnectionGuard::new(&slot.open, permit);
+            let guard = ConnectionGuard::new(&slot.runtime.open, permit);
             // A runtime that has ended closes the connection by dropping it.
             let _ended = slot.connections.send(NewConnection {
                 stream,
