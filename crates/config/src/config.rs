@@ -8,6 +8,7 @@ use crate::{
     AuditLogConfig, AutoCompaction, Backups, DiscoveryService, DistributedTracing, FeatureGates,
     Gate, MemberUrl, Security,
 };
+use ferrod_datadir::{Directories, layout};
 
 /// All settings of a server, checked and complete.
 #[derive(Debug, Clone)]
@@ -350,15 +351,21 @@ impl Config {
     /// Directory of the data of this member.
     #[must_use]
     pub fn member_dir(&self) -> PathBuf {
-        self.data_dir.join("member")
+        layout::member_dir(&self.data_dir)
     }
 
     /// Directory of the write-ahead log.
     #[must_use]
     pub fn wal_dir(&self) -> PathBuf {
-        match &self.wal_dir {
-            Some(dir) => dir.clone(),
-            None => self.member_dir().join("wal"),
+        layout::wal_dir(&self.member_dir(), self.wal_dir.as_deref())
+    }
+
+    /// The data directory, and that of the log.
+    #[must_use]
+    pub fn directories(&self) -> Directories {
+        Directories {
+            data_dir: self.data_dir.clone(),
+            wal_dir: self.wal_dir.clone(),
         }
     }
 }

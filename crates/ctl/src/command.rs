@@ -3,7 +3,6 @@
 mod alarm;
 mod auth;
 mod check;
-mod checksum;
 mod child;
 mod compaction;
 mod completion;
@@ -12,28 +11,24 @@ mod del;
 mod downgrade;
 mod elect;
 mod endpoint;
-mod files;
 mod get;
-mod hashkv;
 mod help;
-mod import;
 mod lease;
 mod lock;
 mod ls;
 mod make_mirror;
 mod member;
-mod migrate;
 mod move_leader;
-mod new_data_dir;
+#[cfg_attr(not(feature = "offline"), path = "command/without_offline.rs")]
+mod offline;
 mod put;
 mod role;
-mod snapshot;
+mod snapshot_save;
 mod top;
 mod tree;
 mod txn;
 mod user;
 mod version;
-mod wal_dump;
 mod watch;
 
 use std::ffi::OsString;
@@ -63,7 +58,7 @@ pub(crate) async fn run(command: Command, session: &mut Session<'_, '_>) -> Resu
         Command::Compaction(args) => compaction::run(args, session).await,
         Command::Completion(args) => completion::run(args, session),
         Command::Debug(debug) => match debug.command {
-            DebugCommand::WalDump(args) => wal_dump::run(args, session),
+            DebugCommand::WalDump(args) => offline::wal_dump(args, session),
         },
         Command::Defrag(args) => defrag::run(args, session).await,
         Command::Del(args) => del::run(args, session).await,
@@ -75,7 +70,7 @@ pub(crate) async fn run(command: Command, session: &mut Session<'_, '_>) -> Resu
             EndpointCommand::Status(_) => endpoint::status(session).await,
         },
         Command::Get(args) => get::run(args, session).await,
-        Command::Hashkv(args) => hashkv::run(args, session).await,
+        Command::Hashkv(args) => offline::hashkv(args, session).await,
         Command::Help(args) => help::run(args, session),
         Command::Lease(lease) => match lease.command {
             LeaseCommand::Grant(args) => lease::grant(args, session).await,
@@ -94,15 +89,15 @@ pub(crate) async fn run(command: Command, session: &mut Session<'_, '_>) -> Resu
             MemberCommand::Remove(args) => member::remove(args, session).await,
             MemberCommand::Update(args) => member::update(args, session).await,
         },
-        Command::Migrate(args) => migrate::run(args, session),
+        Command::Migrate(args) => offline::migrate(args, session),
         Command::MoveLeader(args) => move_leader::run(args, session).await,
         Command::Options(_) => help::options(session),
         Command::Put(args) => put::run(args, session).await,
         Command::Role(role) => role::run(role.command, session).await,
         Command::Snapshot(snapshot) => match snapshot.command {
-            SnapshotCommand::Restore(args) => snapshot::restore(args, session),
-            SnapshotCommand::Save(args) => snapshot::save(args, session).await,
-            SnapshotCommand::Status(args) => snapshot::status(args, session),
+            SnapshotCommand::Restore(args) => offline::restore(args, session),
+            SnapshotCommand::Save(args) => snapshot_save::save(args, session).await,
+            SnapshotCommand::Status(args) => offline::status(args, session),
         },
         Command::Top(args) => top::run(args, session).await,
         Command::Tree(args) => tree::run(args, session).await,

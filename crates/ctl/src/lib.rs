@@ -14,19 +14,25 @@
 //! assert_eq!(stdout, b"etcdctl version: 3.7.4\nAPI version: 3.7\n");
 //! ```
 //!
+//! The commands that work on files, such as `snapshot restore` and `migrate`, are the default feature
+//! `offline`. Without it, no storage crate is built, and these commands fail with an error.
+//!
 //! Reading order of the private modules: `program` (one run), `cli` (the commands), `syntax`
 //! (parses command lines), `session` (creates the client), `command` (runs each command), `print`
 //! (formats responses).
 
+// Flags and printers of the commands that work on files stay, so that the help is the same.
+#![cfg_attr(not(feature = "offline"), allow(dead_code, unused_imports))]
+
 mod advice;
 mod error;
+mod names;
 mod program;
 
 mod cli;
 mod help;
 mod syntax;
 
-mod data_dir;
 mod directories;
 mod environment;
 mod interrupt;

@@ -19,6 +19,7 @@ mod downgrade;
 mod endpoint;
 mod fields;
 mod format;
+#[cfg(feature = "offline")]
 mod hashkv;
 mod json;
 mod key_value;

@@ -8,14 +8,10 @@ use std::pin::Pin;
 use crate::advice::advice;
 use crate::cli::{self, Ctl};
 use crate::environment::Environment;
+use crate::names::{ETCDCTL, ETCDUTL, FERROCTL};
 use crate::session::Session;
 use crate::syntax::ParsedCommand;
 use crate::{Error, Terminal, command, help};
-
-/// The program name under which commands are available that etcdctl does not have.
-pub(crate) const FERROCTL: &str = "ferroctl";
-pub(crate) const ETCDUTL: &str = "etcdutl";
-pub(crate) const ETCDCTL: &str = "etcdctl";
 
 /// Runs one command and returns the exit code of the process.
 ///

@@ -13,8 +13,8 @@ use ferrod_gotext::GoDuration;
 
 use crate::cli::GlobalFlags;
 use crate::environment::{Environment, variable};
+use crate::names::FERROCTL;
 use crate::print::{Format, Printable, Style, print};
-use crate::program::FERROCTL;
 use crate::syntax::ParsedCommand;
 use crate::{Error, Terminal, advice};
 use discovery::Discovery;

@@ -24,17 +24,14 @@
 //! # Ok::<(), std::io::Error>(())
 //! ```
 
-pub mod level_file;
-
 mod marker;
 mod origin;
 mod recovery;
 mod replacement;
-mod state_file;
 pub mod unconfirmed;
 
+pub use ferrod_datadir::{Contents, StateFile, level_file};
 pub use marker::{RecoveryMarker, ReplacementPlan};
 pub use origin::{Origin, RestoredData};
 pub use recovery::RecoveryState;
 pub use replacement::ReplacementMarker;
-pub use state_file::{Contents, StateFile};

@@ -7,11 +7,12 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use ferrod_datadir::layout;
 use serde::{Deserialize, Serialize};
 
-use crate::{Contents, StateFile};
+use ferrod_datadir::{Contents, StateFile};
 
-const FILE: StateFile = StateFile::named("recovering");
+const FILE: StateFile = StateFile::named(layout::RECOVERING);
 
 /// The marker of a recovering member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,11 +6,12 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use ferrod_datadir::layout;
 use serde::{Deserialize, Serialize};
 
-use crate::{Contents, StateFile};
+use ferrod_datadir::{Contents, StateFile};
 
-const FILE: StateFile = StateFile::named("replacing");
+const FILE: StateFile = StateFile::named(layout::REPLACING);
 
 /// The marker of a member that must replace its database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

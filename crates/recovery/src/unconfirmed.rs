@@ -8,9 +8,10 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::{Contents, StateFile};
+use ferrod_datadir::layout;
+use ferrod_datadir::{Contents, StateFile};
 
-const FILE: StateFile = StateFile::named("unconfirmed");
+const FILE: StateFile = StateFile::named(layout::UNCONFIRMED);
 
 /// The path of the file, whether it exists or not.
 #[must_use]

@@ -34,3 +34,19 @@ impl Error {
         }
     }
 }
+
+impl From<ferrod_datadir::Error> for Error {
+    fn from(error: ferrod_datadir::Error) -> Error {
+        use ferrod_datadir::Error::{File, InUse, System, Unfit};
+        match error {
+            InUse(text) | Unfit(text) => Error::Start(text),
+            File {
+                operation,
+                path,
+                cause,
+            } => Error::system(format!("{operation} {}", path.display()), cause),
+            System { doing, source } => Error::System { doing, source },
+            other => Error::system("open the data directory", other),
+        }
+    }
+}

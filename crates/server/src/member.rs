@@ -1,7 +1,6 @@
 //! The life of a member: opens its data, starts its log, serves clients, and stops.
 
 mod announce;
-mod data_dir;
 mod discovery;
 mod election;
 mod embedded;
@@ -16,6 +15,7 @@ mod same_addresses;
 mod security;
 mod service;
 mod signals;
+mod start_counter;
 mod supervisor;
 mod upkeep;
 mod versions;
@@ -23,9 +23,9 @@ mod versions;
 use std::pin::Pin;
 
 use ferrod_config::Config;
+use ferrod_datadir::DataDir;
 
 use crate::error::Error;
-use data_dir::DataDir;
 pub use discovery::{DiscoveryFailure, JoinByDiscovery};
 pub use embedded::EmbeddedMember;
 use host::Host;
@@ -144,7 +144,7 @@ async fn start(config: &Config, join: JoinByDiscovery) -> Result<Started, Error>
     let known = ferrod_recovery::level_file::refuse_newer(&config.member_dir());
     known.map_err(|source| Error::system("open the data directory", source))?;
     let marker = recovery::read_marker(config)?;
-    let initialized = marker.is_some() || data_dir::is_initialized(config)?;
+    let initialized = marker.is_some() || ferrod_datadir::is_initialized(&config.directories())?;
     let discovered = match initialized {
         true => {
             discovery::say_ignored(config);
@@ -159,7 +159,7 @@ async fn start(config: &Config, join: JoinByDiscovery) -> Result<Started, Error>
         false => Some(join::identify(config, listeners.dialer()).await?),
     };
     let first_count = new.as_ref().map_or(0, |new| new.first.len());
-    let dir = DataDir::claim(config, marker.is_some())?;
+    let dir = DataDir::claim(&config.directories(), marker.is_some())?;
     let opener = recovery::MemberOpener {
         config,
         runtimes: runtimes_count,

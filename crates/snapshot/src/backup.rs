@@ -17,8 +17,6 @@ use crate::Error;
 use checksum::Checksum;
 pub use verifier::BackupVerifier;
 
-/// Length of the checksum after the database.
-const DIGEST_BYTES: usize = 32;
 /// Length of all pieces except for the last two, as in etcd's stream.
 const PIECE_BYTES: usize = 32 << 10;
 /// Rows are read in steps, so that no read transaction lasts long.

@@ -19,14 +19,20 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("auth", &["gotext"]),
     ("raftlog", &["env", "wal"]),
     ("node", &["env", "raftlog"]),
-    ("config", &["gotext", "logging", "raftlog"]),
     ("tls", &["env"]),
     ("srv", &[]),
-    ("http", &["config", "logging", "metrics", "tls"]),
     ("dashboard", &[]),
     ("bolt", &["env"]),
-    ("snapshot", &["bolt", "mvcc"]),
+    ("checksum", &[]),
+    ("snapshot", &["bolt", "checksum", "mvcc"]),
     ("store", &["mvcc", "lease", "auth", "proto"]),
+    (
+        "datadir",
+        &["env", "mvcc", "raftlog", "snapshot", "store", "wal"],
+    ),
+    // Of `datadir` it uses only the names, which need none of the crates above.
+    ("config", &["datadir", "gotext", "logging", "raftlog"]),
+    ("http", &["config", "logging", "metrics", "tls"]),
     ("keys", &["proto"]),
     (
         "replica",
@@ -37,15 +43,15 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     (
         "recovery",
-        &["env", "logging", "mvcc", "proto", "raftlog", "store"],
+        &["datadir", "logging", "mvcc", "proto", "raftlog", "store"],
     ),
     ("requests", &["logging", "mvcc", "node", "proto"]),
     ("framing", &["logging"]),
     (
         "peer",
         &[
-            "config", "env", "gotext", "http", "logging", "metrics", "mvcc", "node", "proto",
-            "recovery", "requests", "snapshot", "srv", "store", "tls", "wal",
+            "config", "datadir", "env", "gotext", "http", "logging", "metrics", "mvcc", "node",
+            "proto", "recovery", "requests", "snapshot", "srv", "store", "tls", "wal",
         ],
     ),
     ("concurrency", &["proto"]),
@@ -59,15 +65,18 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "migrate",
+        &[
+            "bolt", "config", "datadir", "env", "gotext", "lease", "logging", "mvcc", "proto",
+            "raftlog", "recovery", "snapshot", "store",
+        ],
+    ),
+    (
         "ctl",
         &[
-            "client", "snapshot", "raftlog", "mvcc", "bolt", "proto", "gotext", "srv",
-            // `snapshot restore` and `migrate` need them: the ids of a new cluster, and a check
-            // that the server can open the result.
-            "config", "store",
-            // `migrate` grants leases for the TTLs of the v2 API, offline commands check the level
-            // of a directory, and `debug wal-dump` reads the log from the real disk.
-            "lease", "recovery", "env",
+            "checksum", "client", "env", "gotext", "proto", "srv",
+            // Only with the feature `offline`.
+            "bolt", "config", "datadir", "migrate", "mvcc", "raftlog",
         ],
     ),
     (
@@ -113,6 +122,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "server",
         &[
             "backup",
+            "datadir",
             "engine",
             "framing",
             "grpc",

@@ -3,7 +3,7 @@
 use clap::CommandFactory;
 
 use super::Ctl;
-use crate::program::{ETCDCTL, ETCDUTL};
+use crate::names::{ETCDCTL, ETCDUTL};
 
 /// Titles of the groups on the first help screen, with their commands.
 pub(crate) const GROUPS: [(&str, &[&str]); 6] = [

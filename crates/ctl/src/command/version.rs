@@ -1,7 +1,7 @@
 //! `version`.
 
 use crate::Error;
-use crate::program::FERROCTL;
+use crate::names::FERROCTL;
 use crate::session::Session;
 
 /// The etcd version whose behaviour ferroctl matches. Tools parse it.

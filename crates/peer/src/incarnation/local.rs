@@ -3,13 +3,14 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use ferrod_datadir::layout;
 use ferrod_env::{Random, RealRandom};
 use ferrod_recovery::{Contents, StateFile};
 use parking_lot::Mutex;
 
 use super::{BOOT_MAX, Incarnation};
 
-const FILE: StateFile = StateFile::named("boots");
+const FILE: StateFile = StateFile::named(layout::BOOTS);
 
 /// The current start of this member, stored in its directory.
 #[derive(Debug)]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use ferrod_datadir::layout;
 use ferrod_node::MemberId;
 use ferrod_recovery::{Contents, StateFile};
 use parking_lot::Mutex;
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{BOOT_LEAP_MAX, Incarnation, Rollback, Start};
 
-const FILE: StateFile = StateFile::named("met");
+const FILE: StateFile = StateFile::named(layout::MET);
 
 /// The latest start of each other member that this one has seen, stored in its directory.
 #[derive(Debug)]

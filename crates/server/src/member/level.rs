@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrod_datadir::clear_snap_folder;
 use ferrod_node::{MemberId, Role, Term};
 use ferrod_peer::PeerDirectory;
 use ferrod_recovery::level_file;
 use ferrod_store::ClusterLevel;
 
-use super::data_dir::clear_snap_folder;
 use ferrod_engine::Engine;
 
 /// Interval of checks while the level can rise.

@@ -12,19 +12,18 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use ferrod_config::{Config, version};
+use ferrod_datadir::DataDir;
 use ferrod_env::{Clock, RealClock};
 use ferrod_mvcc::Flusher;
 use ferrod_mvcc::backend::Backend;
-use ferrod_node::{
-    ConfState, DurableLog, EntryKind, LogIndex, MemberId, OpenedLog, StartingPoint, Term,
-};
+use ferrod_node::{DurableLog, EntryKind, OpenedLog, StartingPoint};
 use ferrod_peer::{LocalIncarnation, Origin, PeerDialer, PeerIncarnations};
 use ferrod_store::{MinorVersion, Store};
 
-use super::data_dir::DataDir;
 use super::join::NewMember;
 use super::recovery::force_new_cluster::force_new_cluster;
-use super::recovery::{OpenError, RecoveringStart, of_store};
+use super::recovery::{OpenError, RecoveringStart, of_backend, of_store};
+use super::start_counter::StartCounter;
 use crate::error::Error;
 pub(super) use backend::backend_options;
 pub(super) use log::log_options;
@@ -42,11 +41,12 @@ pub(super) fn open(
     runtimes: usize,
     new: Option<&NewMember>,
     dir: &DataDir,
+    starts: &StartCounter,
     recovering: Option<&RecoveringStart>,
     dialer: &PeerDialer,
 ) -> Result<Opened, OpenError> {
     let clock: Arc<dyn Clock> = Arc::new(RealClock::new());
-    let stored = Stored::read(config, dir, new, clock.wall())?;
+    let stored = Stored::read(config, dir, starts, new, clock.wall())?;
     assembly::start(config, runtimes, stored, recovering, clock, dialer)
 }
 
@@ -71,24 +71,27 @@ impl Stored {
     fn read(
         config: &Config,
         dir: &DataDir,
+        starts: &StartCounter,
         new: Option<&NewMember>,
         now: SystemTime,
     ) -> Result<Stored, OpenError> {
         let (mut log, mut opened) = log::open_log(config, dir, new)?;
-        let incarnation = dir.count_start(config)?;
+        let incarnation = starts.count(config)?;
         fail::fail_point!("openAfterLog");
-        if !dir.has_backend()? {
+        if !dir.has_backend().map_err(Error::from)? {
             origin::check_without_backend(&config.member_dir(), &opened.recovered)?;
         }
         let depth = backend::backend_check_depth(config, now)?;
         let backend = backend::open_backend(config, dir, depth)?;
-        backend::finish_install(&*backend, opened.recovered.snapshot())?;
+        ferrod_datadir::finish_install(&*backend, opened.recovered.snapshot())
+            .map_err(|source| of_backend("install a received state", source))?;
         let opened_store = Store::open(backend.clone(), settings::key_space(config));
         let (mut store, flusher) =
             opened_store.map_err(|source| of_store("read the backend", source))?;
         refuse_newer_cluster(&store)?;
         let origin = origin::settle(&config.member_dir(), &opened.recovered, &mut store)?;
-        let from = starting_point(&mut store)?;
+        let from = ferrod_datadir::starting_point(&mut store);
+        let from = from.map_err(|source| of_store("read the members", source))?;
         let applied = opened.recovered.entries().iter();
         let applied =
             applied.filter(|entry| entry.index <= from.applied && entry.kind == EntryKind::Normal);
@@ -129,19 +132,6 @@ fn refuse_newer_cluster(store: &Store) -> Result<(), Error> {
             version::ETCD_VERSION
         ))),
     }
-}
-
-fn starting_point(store: &mut Store) -> Result<StartingPoint, OpenError> {
-    let applied = store.applied();
-    let conf = store
-        .conf_state()
-        .map_err(|source| of_store("read the members", source))?;
-    let ids = |members: Vec<u64>| members.into_iter().map(MemberId).collect();
-    Ok(StartingPoint {
-        applied: LogIndex(applied.index),
-        applied_term: Term(applied.term),
-        conf_state: ConfState::new(ids(conf.voters), ids(conf.learners)),
-    })
 }
 
 fn say_where_it_starts(dir: &DataDir, opened: &OpenedLog, from: &StartingPoint) {

@@ -29,16 +29,17 @@ use std::time::Duration;
 
 use ferrod_config::Config;
 use ferrod_config::ids::ClusterId;
+use ferrod_datadir::DataDir;
 use ferrod_env::{Disk, RealDisk};
 use ferrod_node::{DurableLog, LogIndex, Term};
 use ferrod_proto::peer::{RecoverRequest, peer_request, peer_response};
 use ferrod_recovery::{RecoveryMarker, ReplacementPlan};
 use ferrod_wal::Identity;
 
-use super::data_dir::DataDir;
 use super::join::NewMember;
 use super::listeners::Listeners;
 use super::open::{self, Opened, log_options};
+use super::start_counter::StartCounter;
 use crate::error::Error;
 pub(super) use damage::{
     OpenError, of_backend, of_foreign_backend, of_lost_backend, of_node, of_store,
@@ -98,11 +99,19 @@ impl MemberOpener<'_> {
             Some(marker) => Some(self.resume(marker).await?),
             None => None,
         };
-        let mut attempts = 0;
+        let (mut attempts, starts) = (0, StartCounter::default());
         loop {
             let opened = self.replace_state().await.and_then(|()| {
                 let (new, dialer) = (self.new.as_ref(), self.listeners.dialer());
-                open::open(config, self.runtimes, new, dir, recovering.as_ref(), dialer)
+                open::open(
+                    config,
+                    self.runtimes,
+                    new,
+                    dir,
+                    &starts,
+                    recovering.as_ref(),
+                    dialer,
+                )
             });
             let damage = match opened {
                 Ok(opened) => return Ok(opened),

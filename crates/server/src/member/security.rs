@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_config::{Certificates, Config, MemberUrl, Security, TlsVersion};
+use ferrod_datadir::is_initialized;
 use ferrod_peer::{PeerDialer, PeerHandshakes};
 use ferrod_tls::{
     Allowed, ClientCertificates, ClientOptions, ClientTls, KeyPair, Protocol, ServerOptions,
     ServerTls, Version, is_cipher_suite, self_signed,
 };
 
-use super::data_dir::is_initialized;
 use crate::error::Error;
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
@@ -75,7 +75,9 @@ pub(super) fn for_peers(config: &Config) -> Result<PeerTls, Error> {
         // domain that the operator has named, because answers of DNS can be forged. Later it knows
         // their URLs.
         server_name: match (&config.cluster.srv, &peers.trusted_ca_file) {
-            (Some(srv), None) if !is_initialized(config)? => Some(srv.domain.clone()),
+            (Some(srv), None) if !is_initialized(&config.directories())? => {
+                Some(srv.domain.clone())
+            }
             _ => None,
         },
         // Members cannot know certificates that the others have made for themselves.

@@ -6,9 +6,8 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::{JoinHandle, yield_now};
 
 use bytes::Bytes;
+use ferrod_checksum::DIGEST_BYTES;
 use sha2::{Digest as _, Sha256};
-
-use super::DIGEST_BYTES;
 
 /// Number of additions that may wait for the thread, so that it has work while the reading thread
 /// waits for a processor.

@@ -9,6 +9,8 @@ use ferrod_mvcc::{EntryId, Flusher, KeyRange, KeySpace, KeySpaceOptions};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
+use ferrod_checksum::DIGEST_BYTES;
+
 use super::*;
 
 /// Name of a bucket, key and value.

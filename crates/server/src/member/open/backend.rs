@@ -5,13 +5,11 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use ferrod_config::Config;
+use ferrod_datadir::DataDir;
 use ferrod_logging::error_chain;
-use ferrod_mvcc::KeySpace;
 use ferrod_mvcc::backend::{Backend, CheckDepth, Lmdb, LmdbOptions, RecoveredState};
-use ferrod_node::SnapshotMeta;
 
 use crate::error::Error;
-use crate::member::data_dir::DataDir;
 use crate::member::recovery::{OpenError, of_backend, unclean_shutdowns};
 
 /// Number of unclean shutdowns after which the database may be the cause.
@@ -94,28 +92,6 @@ pub(super) fn open_backend(
             .map_err(|source| of_backend("defragment the backend", source))?;
     }
     Ok(Arc::new(lmdb))
-}
-
-/// Handles received snapshots after a restart. If the log has recorded the installation of a
-/// snapshot, it is completed. All others are deleted.
-pub(super) fn finish_install(
-    backend: &dyn Backend,
-    begun: Option<&SnapshotMeta>,
-) -> Result<(), OpenError> {
-    let failed = |source| of_backend("install a received state", source);
-    let applied = KeySpace::stored_applied(backend).map_err(failed)?;
-    let begun = begun.filter(|state| state.index.0 > applied.index);
-    for received in backend.received().map_err(failed)? {
-        if begun.is_some_and(|state| state.index.0 == received) {
-            tracing::info!("snapshot-index" = received, "applying snapshot");
-            let installed = backend.install(received, &mut |_| Ok(()));
-            installed.map_err(failed)?;
-        } else {
-            tracing::info!("snapshot-index" = received, "removing unused snapshot");
-            backend.discard(received).map_err(failed)?;
-        }
-    }
-    Ok(())
 }
 
 fn defragment_if_worth_it(lmdb: &Lmdb, threshold: u64) -> Result<(), ferrod_mvcc::Error> {

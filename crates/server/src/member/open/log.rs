@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use ferrod_config::{Config, InitialMember};
+use ferrod_datadir::DataDir;
 use ferrod_env::{Disk, RealDisk};
 use ferrod_node::{DurableLog, Entry, EntryKind, OpenedLog, mark_newcomer};
 use ferrod_recovery::unconfirmed;
@@ -11,7 +12,6 @@ use ferrod_wal::Identity;
 
 use super::origin;
 use crate::error::Error;
-use crate::member::data_dir::DataDir;
 use crate::member::join::NewMember;
 use crate::member::recovery::{OpenError, of_node};
 
@@ -34,7 +34,7 @@ pub(super) fn open_log(
             cluster: new.cluster.0,
             member: new.local.0,
         };
-        dir.give_to(config, identity)?;
+        dir.give_to(identity).map_err(Error::from)?;
         if new.first.is_empty() {
             // With a log, its next start could not tell that it has never been compared.
             let marked = unconfirmed::mark(&config.member_dir());

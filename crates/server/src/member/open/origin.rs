@@ -8,6 +8,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use ferrod_datadir::layout;
 use ferrod_mvcc::backend::Memory;
 use ferrod_mvcc::{EntryId, KeySpaceOptions};
 use ferrod_node::{EntryKind, LogIndex, RecoveredLog, is_newcomer};
@@ -18,7 +19,7 @@ use ferrod_store::{Recipient, Store, Summary};
 use crate::error::Error;
 use crate::member::recovery::{OpenError, of_backend, of_foreign_backend, of_lost_backend};
 
-const FILE: StateFile = StateFile::named("origin");
+const FILE: StateFile = StateFile::named(layout::ORIGIN);
 
 /// Limit of the rows that a replay keeps in memory. Beyond it the origin stays unknown.
 const REPLAYED_BYTES_MAX: usize = 256 << 20;

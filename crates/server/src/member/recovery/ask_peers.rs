@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ferrod_config::Config;
 use ferrod_config::ids::ClusterId;
+use ferrod_datadir::DataDir;
 use ferrod_node::{ConfirmedLeader, LogIndex, MemberId, RecoveryPlan, Term, VoterStatus};
 use ferrod_peer::PeerDialer;
 use ferrod_proto::peer::{RecoverRequest, peer_request, peer_response};
@@ -15,7 +16,6 @@ use super::ANSWER_TIMEOUT;
 use super::local_evidence::LocalEvidence;
 use super::quarantine::free_number;
 use crate::error::Error;
-use crate::member::data_dir::DataDir;
 use crate::member::join;
 use crate::member::listeners::Listeners;
 

@@ -3,13 +3,12 @@
 use std::path::Path;
 
 use ferrod_config::{Config, MemberUrl};
+use ferrod_datadir::DataDir;
 use ferrod_env::RealDisk;
 use ferrod_mvcc::backend::{Lmdb, LmdbOptions};
 use ferrod_node::{ConfChangeKind, Dump, RECOVERY_VOTERS_MIN, Term};
 use ferrod_store::Member;
 use ferrod_wal::Identity;
-
-use crate::member::data_dir::DataDir;
 
 /// Whether the cluster has enough voters for a quorum without this one, as far as this member can
 /// tell.

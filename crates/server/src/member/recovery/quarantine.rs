@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use ferrod_datadir::DataDir;
 use ferrod_env::files::sync_dir;
 
 use super::system;
 use crate::error::Error;
-use crate::member::data_dir::DataDir;
 
 /// Returns the lowest number that no kept directory has.
 pub(super) fn free_number(dir: &DataDir) -> u32 {

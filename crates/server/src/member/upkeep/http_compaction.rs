@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use ferrod_datadir::layout;
 use ferrod_lease::{LeaseId, dated};
 use ferrod_mvcc::{Budget, ChangeRef, KeyValue};
 use ferrod_node::MemberId;
@@ -22,7 +23,7 @@ use ferrod_requests::RequestError;
 use crate::http_history::{Fill, HttpHistory, HttpNames};
 use ferrod_engine::Engine;
 
-const FILE: StateFile = StateFile::named("http-keys");
+const FILE: StateFile = StateFile::named(layout::HTTP_KEYS);
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval of looking for a compaction of another member, whose rows this one must delete soon.
 const TICK: Duration = Duration::from_millis(100);

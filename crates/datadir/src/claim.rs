@@ -1,0 +1,167 @@
+//! Creates and locks the data directory and the log directory, and checks what they contain.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use ferrod_env::RealDisk;
+use ferrod_env::files::{OwnerOnly as _, permissions};
+use ferrod_mvcc::backend::Lmdb;
+use ferrod_wal::Identity;
+use parking_lot::Mutex;
+
+use crate::directories::Directories;
+use crate::error::Error;
+use crate::layout::LOCK_FILE;
+use crate::lock::DirLock;
+use crate::{foreign, owner};
+
+/// Only the user of the member may read the data.
+const PRIVATE: u32 = 0o700;
+
+/// A data directory that is locked while this value exists.
+#[derive(Debug)]
+pub struct DataDir {
+    /// Directory of the log.
+    pub wal: PathBuf,
+    /// Directory of the database generations.
+    pub backend: PathBuf,
+    /// Whether a member has used this directory before.
+    pub initialized: bool,
+    member: PathBuf,
+    _lock: DirLock,
+    /// The log directory may be outside of the data directory, where two members could use it by
+    /// mistake. So it has its own lock.
+    wal_lock: Mutex<Option<DirLock>>,
+}
+
+impl DataDir {
+    /// Creates the directories if necessary, and locks them. A member with a marker (`marked`) is
+    /// recovering. It has used this directory before, even if the log is missing.
+    ///
+    /// # Errors
+    /// If another process uses one of the directories, if they belong to etcd or to two members, or
+    /// if the system reports an error. No data are changed then.
+    pub fn claim(dirs: &Directories, marked: bool) -> Result<DataDir, Error> {
+        let member = dirs.member_dir();
+        let backend = dirs.backend_dir();
+        let is_ours = marked || owner::is_noted(&member) || has_backend(&backend)?;
+        foreign::refuse_etcds_data(dirs, is_ours)?;
+        make(&dirs.data_dir)?;
+        let data_lock = lock("data", &dirs.data_dir)?;
+        let wal = dirs.wal_dir();
+        // A recovering member may have renamed its log and not begun the next one. The directory
+        // then stays missing.
+        let wal_lock = if marked && !wal.exists() {
+            None
+        } else {
+            Some(make_and_lock_wal(&wal)?)
+        };
+        let initialized = marked || has_log(&wal)?;
+        if !initialized && has_backend(&backend)? {
+            return Err(Error::Unfit(format!(
+                "the log is missing: {} holds data, but {} holds no log; a member without its log must be removed from \
+                 its cluster and added again with an empty directory",
+                backend.display(),
+                wal.display()
+            )));
+        }
+        make(&member)?;
+        owner::check(dirs, &wal, &backend)?;
+        Ok(DataDir {
+            wal,
+            backend,
+            initialized,
+            member,
+            _lock: data_lock,
+            wal_lock: Mutex::new(wal_lock),
+        })
+    }
+
+    /// Whether there is a database.
+    ///
+    /// # Errors
+    /// If the system reports an error.
+    pub fn has_backend(&self) -> Result<bool, Error> {
+        has_backend(&self.backend)
+    }
+
+    /// Unlocks the log directory, so that it can be renamed: Windows does not rename a directory
+    /// with an open file.
+    pub fn release_wal(&self) {
+        *self.wal_lock.lock() = None;
+    }
+
+    /// Creates and locks the log directory again, after the locked one was renamed.
+    ///
+    /// # Errors
+    /// If another process uses it, or the system reports an error.
+    pub fn claim_wal_again(&self) -> Result<(), Error> {
+        let mut held = self.wal_lock.lock();
+        // It may still be the same directory, which cannot be locked twice.
+        *held = None;
+        *held = Some(make_and_lock_wal(&self.wal)?);
+        Ok(())
+    }
+
+    /// Records the member to which the directory belongs, before its log is created.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn give_to(&self, identity: Identity) -> Result<(), Error> {
+        owner::note(&self.member, identity)
+    }
+}
+
+fn make_and_lock_wal(wal: &Path) -> Result<DirLock, Error> {
+    make(wal)?;
+    lock("log", wal)
+}
+
+/// Whether a member has used these directories before.
+///
+/// # Errors
+/// If the system reports an error.
+pub fn is_initialized(dirs: &Directories) -> Result<bool, Error> {
+    has_log(&dirs.wal_dir())
+}
+
+fn make(dir: &Path) -> Result<(), Error> {
+    let made = fs::DirBuilder::new()
+        .recursive(true)
+        .owner_only()
+        .create(dir);
+    made.map_err(|source| Error::system(format!("create directory {}", dir.display()), source))?;
+    if let Ok(Some(mode)) = permissions(dir)
+        && mode != PRIVATE
+    {
+        tracing::warn!(
+            dir = %dir.display(),
+            permission = %format!("{mode:o}"),
+            "recommended-permission" = "700",
+            "check file permission"
+        );
+    }
+    Ok(())
+}
+
+fn lock(kind: &str, dir: &Path) -> Result<DirLock, Error> {
+    DirLock::exclusive(dir)?.ok_or_else(|| {
+        Error::InUse(format!(
+            "another process uses the {kind} directory {} (it holds the lock on {LOCK_FILE})",
+            dir.display()
+        ))
+    })
+}
+
+/// Other files do not count, such as those of an interrupted first start, or `lost+found` of a new
+/// file system.
+fn has_log(dir: &Path) -> Result<bool, Error> {
+    ferrod_wal::exists(&RealDisk, dir).map_err(|source| Error::system("look for a log", source))
+}
+
+fn has_backend(dir: &Path) -> Result<bool, Error> {
+    Lmdb::exists(dir).map_err(|source| Error::system("look for a backend", source))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,78 @@
+//! The names in a data directory. Nothing here touches the disk.
+//!
+//! ```text
+//! DATA_DIR/
+//!   ferrod.lock
+//!   member/
+//!     db/        the generations of the database
+//!     wal/       the log, unless it has a directory of its own; with another ferrod.lock
+//!     identity, boots, ...    small files, named by the constants below
+//! ```
+
+use std::path::{Path, PathBuf};
+
+/// A running server holds the lock on this file, in the data directory and in that of the log.
+pub const LOCK_FILE: &str = "ferrod.lock";
+/// Many file systems have this directory at their root, even when they are new.
+pub const LOST_AND_FOUND: &str = "lost+found";
+
+/// In `member`: the level of the cluster. etcd has a folder of this name.
+pub const SNAP: &str = "snap";
+/// In `member`: the ids of the cluster and the member.
+pub const IDENTITY: &str = "identity";
+/// In `member`: counts the starts of the member.
+pub const BOOTS: &str = "boots";
+/// In `member`: the latest starts of the other members.
+pub const MET: &str = "met";
+/// In `member`: what the log began with.
+pub const ORIGIN: &str = "origin";
+/// In `member`: exists while the member recovers from its peers.
+pub const RECOVERING: &str = "recovering";
+/// In `member`: exists while the member replaces its database.
+pub const REPLACING: &str = "replacing";
+/// In `member`: exists until the member has been found equal to the others.
+pub const UNCONFIRMED: &str = "unconfirmed";
+/// In `member`: the keys that are written through `/v2` and `/kv`.
+pub const HTTP_KEYS: &str = "http-keys";
+
+/// The folder with all data of the member.
+#[must_use]
+pub fn member_dir(data_dir: &Path) -> PathBuf {
+    data_dir.join("member")
+}
+
+/// Where a restore or a migration builds that folder.
+#[must_use]
+pub fn built_member_dir(data_dir: &Path) -> PathBuf {
+    data_dir.join("member.tmp")
+}
+
+/// Where a migration keeps that folder of etcd.
+#[must_use]
+pub fn kept_etcd_dir(data_dir: &Path) -> PathBuf {
+    data_dir.join("member.etcd")
+}
+
+/// The directory of the database.
+#[must_use]
+pub fn backend_dir(member_dir: &Path) -> PathBuf {
+    member_dir.join("db")
+}
+
+/// The directory of the log, which is in the member's folder unless the operator has `chosen` one.
+#[must_use]
+pub fn wal_dir(member_dir: &Path, chosen: Option<&Path>) -> PathBuf {
+    chosen.map_or_else(|| member_dir.join("wal"), Path::to_owned)
+}
+
+/// The folder with etcd's snapshot files and its database.
+#[must_use]
+pub fn etcd_snap_dir(member_dir: &Path) -> PathBuf {
+    member_dir.join(SNAP)
+}
+
+/// The file of etcd's database.
+#[must_use]
+pub fn etcd_database(member_dir: &Path) -> PathBuf {
+    etcd_snap_dir(member_dir).join("db")
+}

@@ -1,0 +1,33 @@
+//! Data directories that are made from other data: a backup, a stopped etcd, or a stopped member.
+//!
+//! - [`Restore`] makes the first members of a new cluster from a backup of ferrod or etcd.
+//! - [`migrate`] turns the directory of a stopped etcd into one of ferrod, with the same ids and log.
+//! - [`CopiedMember`] makes a backup from the files of a stopped member.
+//! - [`set_storage_version`] prepares etcd's files for another version of etcd.
+//!
+//! ```no_run
+//! use ferrod_config::InitialCluster;
+//! use ferrod_datadir::Directories;
+//! use ferrod_migrate::Restore;
+//!
+//! let cluster = InitialCluster::parse("m1=http://10.0.0.1:2380", "token", "m1")?;
+//! let dirs = Directories { data_dir: "m1.etcd".into(), wal_dir: None };
+//! let restored = Restore::begin(&dirs)?.finish("backup.db", &cluster, &mut |_copied, _total| {})?;
+//! println!("restored revision {}", restored.imported.revision);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod checksum;
+mod error;
+mod etcd_directory;
+mod import;
+mod restore;
+mod stopped;
+
+pub use checksum::verify_if_present;
+pub use error::Error;
+pub use etcd_directory::storage_version::{VersionChange, set_storage_version};
+pub use etcd_directory::{Migrated, migrate};
+pub use import::{CopyProgress, open_database};
+pub use restore::{Restore, Restored};
+pub use stopped::{CopiedMember, CopyReport};

@@ -1,0 +1,142 @@
+//! Makes the data directory of a new cluster's member from a backup.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::thread::ScopedJoinHandle;
+
+use ferrod_config::{InitialCluster, InitialMember};
+use ferrod_datadir::{Directories, NewDataDir};
+use ferrod_env::RealDisk;
+use ferrod_env::files::DropBehind;
+use ferrod_mvcc::EntryId;
+use ferrod_raftlog::{DurableLog, Identity, WalOptions, mark_newcomer};
+use ferrod_snapshot::Imported;
+
+use crate::checksum;
+use crate::error::Error;
+use crate::import::{self, CopyProgress};
+
+/// A restore that has begun. If it is dropped or fails, it leaves nothing behind.
+#[derive(Debug)]
+pub struct Restore {
+    new: NewDataDir,
+    bump: u64,
+    verifies: bool,
+}
+
+/// What a restore has to tell.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Restored {
+    /// What the backup had.
+    pub imported: Imported,
+    /// Why the files belong to the user of this process, and not to the owner of the directory.
+    pub owner_not_kept: Option<ferrod_datadir::Error>,
+}
+
+impl Restore {
+    /// Claims the directories, which must not exist or be empty.
+    ///
+    /// # Errors
+    /// [`Error::Directory`].
+    pub fn begin(dirs: &Directories) -> Result<Restore, Error> {
+        Ok(Restore {
+            new: NewDataDir::begin(&dirs.data_dir, dirs.wal_dir.as_deref())?,
+            bump: 0,
+            verifies: true,
+        })
+    }
+
+    /// Raises the revision by this much, and marks all before it as compacted.
+    #[must_use]
+    pub fn bump_revision(self, bump: u64) -> Restore {
+        Restore { bump, ..self }
+    }
+
+    /// Whether a missing or wrong checksum is an error. By default it is.
+    #[must_use]
+    pub fn verify_checksum(self, verifies: bool) -> Restore {
+        Restore { verifies, ..self }
+    }
+
+    /// A folder for temporary files on the volume of the new member. Remove them before the restore
+    /// finishes.
+    #[must_use]
+    pub fn scratch(&self) -> &Path {
+        self.new.member()
+    }
+
+    /// Copies the backup, and begins the log of the local member of `cluster`. `backup` is dropped
+    /// when it has been read, so it may be a temporary file in [`Restore::scratch`].
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub fn finish(
+        self,
+        backup: impl AsRef<Path>,
+        cluster: &InitialCluster,
+        progress: CopyProgress<'_>,
+    ) -> Result<Restored, Error> {
+        let imported = self.verify_and_copy(backup.as_ref(), progress)?;
+        drop(backup);
+        begin_log(cluster, &self.new)?;
+        let owner_not_kept = self.new.keep_owner().err();
+        self.new.finish()?;
+        Ok(Restored {
+            imported,
+            owner_not_kept,
+        })
+    }
+
+    /// Copies a backup while another thread verifies it. The checksum takes as long as the copy, and
+    /// what was copied disappears if it is wrong.
+    fn verify_and_copy(&self, path: &Path, progress: CopyProgress<'_>) -> Result<Imported, Error> {
+        let drop_behind = DropBehind::new(path, if self.verifies { 2 } else { 1 });
+        let drop_behind = Arc::new(drop_behind.map_err(|error| Error::file("open", path, error))?);
+        let (verified, imported) = std::thread::scope(|scope| {
+            let verify =
+                || checksum::verify(path, |offset, bytes| drop_behind.on_read(offset, bytes));
+            let verifying = self.verifies.then(|| scope.spawn(verify));
+            let imported = import::open_database(path).and_then(|database| {
+                let mut database = database.with_drop_behind(Arc::clone(&drop_behind));
+                // The first entries of the log add the members of the new cluster.
+                database.remove_members();
+                import::import(
+                    &mut database,
+                    self.new.member(),
+                    EntryId::default(),
+                    self.bump,
+                    progress,
+                )
+            });
+            (verifying.map(ScopedJoinHandle::join), imported)
+        });
+        // First, because a damaged file may also be the reason why the copy failed.
+        match verified {
+            Some(Ok(verified)) => verified.and(imported),
+            Some(Err(panic)) => std::panic::resume_unwind(panic),
+            None => imported,
+        }
+    }
+}
+
+/// Begins the log as a member of a new cluster does at its first start.
+fn begin_log(cluster: &InitialCluster, new: &NewDataDir) -> Result<(), Error> {
+    if cluster.members.len() > 1 {
+        let marked = mark_newcomer(new.member());
+        marked.map_err(|error| Error::file("write", new.member(), error))?;
+    }
+    let identity = Identity {
+        cluster: cluster.id.0,
+        member: cluster.local.0,
+    };
+    let first: Vec<_> = cluster
+        .members
+        .iter()
+        .map(InitialMember::conf_change)
+        .collect();
+    let (disk, options) = (Arc::new(RealDisk), WalOptions::default());
+    DurableLog::create(disk, new.wal(), options, identity, &first)
+        .map(drop)
+        .map_err(Error::storage)
+}
