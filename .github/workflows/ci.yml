@@ -21,7 +21,7 @@ jobs:
         include:
           - {os: ubuntu-24.04-arm, packages: --workspace}
           # The suites of `ferrod-tests` read `/proc`, and send signals.
-          - {os: macos-latest, packages: --workspace --exclude=ferrod-tests --exclude=xtask}
+          - {os: macos-latest, packages: --workspace --exclude=ferrod-tests --exclude=ferrod-harness --exclude=ferrod-sim --exclude=ferrod-bench --exclude=xtask}
           # The tests of the other crates compare paths and error messages of Unix.
           - os: windows-latest
             packages: >-

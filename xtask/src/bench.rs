@@ -16,7 +16,7 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
     for program in [
         ["--package=ferrod", "--bin=ferrod"],
         ["--package=ferroctl", "--bin=ferroctl"],
-        ["--package=ferrod-tests", "--bin=bench"],
+        ["--package=ferrod-bench", "--bin=bench"],
     ] {
         let mut build = shell::cargo(root);
         shell::run(

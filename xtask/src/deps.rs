@@ -10,6 +10,7 @@ use anyhow::{Result, ensure};
 
 use crate::metadata::{Metadata, Package};
 use crate::shell;
+pub(crate) use arrows::UNPUBLISHED;
 pub(crate) use deny::advisories;
 
 /// Crates that are useful without the server.

@@ -12,6 +12,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
+use crate::deps::UNPUBLISHED;
 use crate::install::{self, Tool};
 use crate::metadata::Metadata;
 use crate::{released, shell};
@@ -68,13 +69,11 @@ pub(crate) fn run(root: &Path, commit: &str, names: &[String]) -> Result<()> {
 /// The short names of the libraries in a workspace.
 fn libraries(workspace: &Path) -> Result<Vec<String>> {
     let metadata = Metadata::read(workspace)?;
-    let names = metadata
+    let published = metadata
         .members()
-        .filter_map(|p| p.name.strip_prefix("ferrod-"));
-    Ok(names
-        .filter(|name| *name != "tests")
-        .map(str::to_owned)
-        .collect())
+        .filter(|p| !UNPUBLISHED.contains(&p.name.as_str()));
+    let names = published.filter_map(|p| p.name.strip_prefix("ferrod-"));
+    Ok(names.map(str::to_owned).collect())
 }
 
 /// Lets rustdoc describe the crates, and returns the folder with its files.

@@ -11,7 +11,7 @@ use crate::shell;
 pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
     let mut build = shell::cargo(root);
     build.args(["build", "--profile=sim", "--quiet"]);
-    build.args(["--package=ferrod-tests", "--bin=sim"]);
+    build.args(["--package=ferrod-sim", "--bin=sim"]);
     // Mutants are off unless they are asked for, so one build serves all runs.
     build.arg("--features=mutants");
     shell::run(&mut build)?;

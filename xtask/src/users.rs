@@ -1,7 +1,7 @@
 //! `cargo xtask users`: real software that keeps its data in etcd does its main job on a cluster of
 //! ferrod, while the leader is killed.
 //!
-//! The scenarios are in `tests/src/users/`, one file for each software. This module installs what
+//! The scenarios are in `tests/e2e/src/users/`, one file for each software. This module installs what
 //! they need.
 
 use std::path::Path;

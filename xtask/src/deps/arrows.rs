@@ -205,13 +205,19 @@ const FENCES: &[(&str, &[&str])] = &[
 ];
 
 /// Packages that may use anything and are never published.
-const FREE: &[&str] = &["xtask", "ferrod-tests"];
+pub(crate) const UNPUBLISHED: [&str; 5] = [
+    "xtask",
+    "ferrod-harness",
+    "ferrod-sim",
+    "ferrod-bench",
+    "ferrod-tests",
+];
 
 /// Returns each dependency that the tables do not allow.
 pub(super) fn faults(metadata: &Metadata) -> Vec<String> {
     let checked = metadata
         .members()
-        .filter(|p| !FREE.contains(&p.name.as_str()));
+        .filter(|p| !UNPUBLISHED.contains(&p.name.as_str()));
     checked.flat_map(faults_of).collect()
 }
 

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
+use crate::deps::UNPUBLISHED;
 use crate::suites::{Suite, xtask};
 use crate::{e2e, fuzz, shell, sizes, users};
 
@@ -152,7 +153,7 @@ fn builds(root: &Path) -> Vec<Part> {
     let task = |name: &str, args: &[&str]| Suite::new(name, xtask(root, args));
     let mut package = shell::cargo(root);
     package.args(["package", "--workspace", "--allow-dirty"]);
-    package.args(["--exclude=ferrod-tests", "--exclude=xtask"]);
+    package.args(UNPUBLISHED.map(|name| format!("--exclude={name}")));
     let build = vec![
         Suite::new("compile", e2e::build(root)),
         Suite::new("compile for users", sizes::build(root)),

@@ -1,5 +1,5 @@
 //! What [`HelloFilter`] does to the bytes of a client. The client of rustls cannot send an odd name,
-//! so whole handshakes are in `tests/src/tls/server_names.rs`.
+//! so whole handshakes are in `tests/e2e/src/tls/server_names.rs`.
 
 use super::*;
 use crate::odd_name::as_sent;

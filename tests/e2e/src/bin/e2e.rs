@@ -1,0 +1,157 @@
+//! The end-to-end suites as a program; `cargo xtask e2e` builds and runs it.
+
+use std::process::ExitCode;
+
+use clap::{Parser, Subcommand};
+use ferrod_harness::not_judged;
+use ferrod_tests::released;
+use ferrod_tests::{
+    amplification, backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage,
+    dashboard, differential, directories, discovery, drill, failover, from_etcd, gateway, interop,
+    judges, kubernetes, life_cycle, members, neighbours, operation, pods, proxies, script, tls,
+    upgrade, upkeep, users,
+};
+
+/// Whole processes against real etcd and real clients.
+#[derive(Debug, Parser)]
+#[command(name = "e2e")]
+struct Cli {
+    #[command(subcommand)]
+    suite: Suite,
+}
+
+#[derive(Debug, Subcommand)]
+enum Suite {
+    /// One random client on ferrod and on the real etcd, everything compared
+    Differential(differential::Options),
+    /// A member killed at random moments loses nothing
+    Crash(crash::Options),
+    /// A member dies once at each of its failpoints and loses nothing
+    Failpoints(crash::failpoints::Options),
+    /// Members that die, stand still and lose each other, judged by what their clients were told
+    Cluster(cluster::Options),
+    /// All members lose their data, and a backup brings everything back, by the commands of an
+    /// operator
+    Drill(drill::Options),
+    /// Real etcd restores the backups of ferrod and serves the same data
+    Backups(backups::Options),
+    /// Hostile bytes, wrong flags, damaged files, a full disk
+    BadInput(bad_input::Options),
+    /// No request costs much more than its size and the data that it asks for
+    Amplification(amplification::Options),
+    /// The JSON gateway gives the same responses as that of etcd
+    Gateway(gateway::Options),
+    /// Ferrod and etcd in one cluster say why that cannot be
+    BesideEtcd(beside_etcd::Options),
+    /// Members whose files are damaged heal from the others
+    Damage(damage::Options),
+    /// The dashboard does in a real browser what people expect
+    Dashboard(dashboard::Options),
+    /// The leader is killed again and again, and clients at other members notice nothing but a
+    /// short wait
+    Failover(failover::Options),
+    /// Connections between members are reset again and again, and there is no election
+    Resets(failover::resets::Options),
+    /// A cluster of the last release is rolled forward and back while clients write
+    Upgrade(upgrade::Options),
+    /// Backups and data directories of a real etcd become members of ferrod with the same content
+    FromEtcd(from_etcd::Options),
+    /// A random sequence of all that an operator does, with each member compared after each step
+    LifeCycle(life_cycle::Options),
+    /// A cluster grows and shrinks under load and loses nothing
+    Members(members::Options),
+    /// A million leases end at once, and all members compact, defragment and send backups; writers
+    /// do not notice
+    Upkeep(upkeep::Options),
+    /// One client does its worst, and eight others do not notice
+    Neighbours(neighbours::Options),
+    /// Clients behind the gateway and the gRPC proxy, the real etcdctl among them
+    Proxies(proxies::Options),
+    /// The members of `deploy/kubernetes` form a cluster, started as Kubernetes does
+    Pods(pods::Options),
+    /// Records what etcd 3.4 answers to requests of its v2 API
+    Directories(directories::Options),
+    /// Not a test: records the data and the interface of a release in `tests/released`
+    RecordRelease(released::Options),
+    /// Random requests and waits of the v2 API give the same as in etcd 3.4, and are migrated
+    BesideV2(directories::BesideOptions),
+    /// Members and a client find each other by DNS, and members by a discovery service
+    Discovery(discovery::Options),
+    /// The real etcd passes ferrod's tests of metrics, traces and pings
+    Operation,
+    /// Certificates of all origins, with ferrod and etcd, ferroctl and etcdctl
+    Tls(tls::Options),
+    /// Random chains of certificates: ferrod admits none that Go refuses
+    Chains(chains::Options),
+    /// Go's TLS client is served whatever server name it sends
+    ServerNames,
+    /// Clients in Go, Python, JavaScript and Rust that others have written
+    Clients(clients::Options),
+    /// The real etcdctl does the same on ferrod as on etcd
+    Etcdctl(script::Options),
+    /// ferroctl does the same on etcd and on ferrod as the real etcdctl on etcd
+    Ferroctl(script::Options),
+    /// ferroctl and the real etcdctl wait for the same locks and make the same mirrors
+    Interop(interop::Options),
+    /// Etcd's own tests of whole processes, with ferrod and ferroctl under the names of its
+    /// programs
+    Judges(judges::Options),
+    /// Real software that keeps its data in etcd does its main job on ferrod, while the leader is
+    /// killed
+    Users(users::Options),
+    /// Not a test: fills a cluster with objects as Kubernetes stores them
+    Fill(kubernetes::Options),
+}
+
+fn main() -> ExitCode {
+    match run(Cli::parse().suite) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            // Without a backtrace: where the test noticed says nothing about the server.
+            eprintln!("{error:#}");
+            not_judged::exit_code(&error)
+        }
+    }
+}
+
+fn run(suite: Suite) -> anyhow::Result<()> {
+    match suite {
+        Suite::Differential(options) => differential::run(&options),
+        Suite::Crash(options) => crash::run(&options),
+        Suite::Failpoints(options) => crash::failpoints::run(&options),
+        Suite::Cluster(options) => cluster::run(&options),
+        Suite::Backups(options) => backups::run(&options),
+        Suite::Drill(options) => drill::run(&options),
+        Suite::Fill(options) => kubernetes::run(&options),
+        Suite::BadInput(options) => bad_input::run(&options),
+        Suite::Amplification(options) => amplification::run(&options),
+        Suite::BesideEtcd(options) => beside_etcd::run(&options),
+        Suite::Clients(options) => clients::run(&options),
+        Suite::Gateway(options) => gateway::run(&options),
+        Suite::Etcdctl(options) => script::etcdctl_on_ferrod(&options),
+        Suite::Ferroctl(options) => script::ferroctl_on_both(&options),
+        Suite::Interop(options) => interop::run(&options),
+        Suite::Judges(options) => judges::run(&options),
+        Suite::Damage(options) => damage::run(&options),
+        Suite::Dashboard(options) => dashboard::run(&options),
+        Suite::Failover(options) => failover::run(&options),
+        Suite::Resets(options) => failover::resets::run(&options),
+        Suite::Upgrade(options) => upgrade::run(&options),
+        Suite::FromEtcd(options) => from_etcd::run(&options),
+        Suite::Operation => operation::run_on_etcd(),
+        Suite::Tls(options) => tls::run(&options),
+        Suite::LifeCycle(options) => life_cycle::run(&options),
+        Suite::Chains(options) => chains::run(&options),
+        Suite::ServerNames => tls::server_names(),
+        Suite::Members(options) => members::run(&options),
+        Suite::Directories(options) => directories::run(&options),
+        Suite::RecordRelease(options) => released::record(&options),
+        Suite::BesideV2(options) => directories::run_beside(&options),
+        Suite::Discovery(options) => discovery::run(&options),
+        Suite::Pods(options) => pods::run(&options),
+        Suite::Proxies(options) => proxies::run(&options),
+        Suite::Upkeep(options) => upkeep::run(&options),
+        Suite::Users(options) => users::run(&options),
+        Suite::Neighbours(options) => neighbours::run(&options),
+    }
+}

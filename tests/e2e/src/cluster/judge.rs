@@ -1,0 +1,142 @@
+//! Compares the responses that clients received with the data of the members.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use ferrod_harness::Cluster;
+use ferrod_harness::check::history;
+use ferrod_harness::check::history::Operation;
+use ferrod_harness::check::watch;
+use ferrod_harness::check::watch::Subscription;
+use ferrod_harness::check::{Change, Timeline};
+use ferrod_proto::etcdserverpb::{RangeRequest, WatchCreateRequest};
+use ferrod_proto::mvccpb::event::EventType;
+
+use super::{far_behind, foreign};
+
+/// Maximum time in which a member must return its history.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// The number of checked operations and events.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Summary {
+    revision: i64,
+    answered: usize,
+    unknown: usize,
+    found: usize,
+    events: usize,
+    pub(super) longest_gap: Duration,
+}
+
+impl Summary {
+    pub(super) fn add(&mut self, other: &Summary) {
+        self.revision += other.revision;
+        self.answered += other.answered;
+        self.unknown += other.unknown;
+        self.found += other.found;
+        self.events += other.events;
+        self.longest_gap = self.longest_gap.max(other.longest_gap);
+    }
+}
+
+impl fmt::Display for Summary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{} revisions, {} answers, {} calls without one of which {} took effect, {} events; longest time without a write {:.2} s",
+            self.revision,
+            self.answered,
+            self.unknown,
+            self.found,
+            self.events,
+            self.longest_gap.as_secs_f64()
+        )
+    }
+}
+
+/// Checks all operations against the history of one member, and compares that with the other
+/// members. The responses to clients are first written to `report`, if it is given.
+///
+/// covers: C-01, C-04, C-05
+pub(super) async fn judge(
+    cluster: &Cluster,
+    operations: &[Operation],
+    subscriptions: &[Subscription],
+    report: Option<&Path>,
+) -> Result<Summary> {
+    let client = cluster.client(0).await?;
+    let request = RangeRequest {
+        key: "k".into(),
+        ..Default::default()
+    };
+    let answer = client.kv().range(request).await?.into_inner();
+    let revision = answer.header.context("an answer has a header")?.revision;
+    let mut told = Vec::new();
+    for member in cluster.members() {
+        told.push(tokio::time::timeout(PATIENCE, changes(cluster, member, revision)).await??);
+    }
+    for (member, other) in told.iter().enumerate() {
+        ensure!(
+            *other == told[0],
+            "member {member} tells another history than member 0"
+        );
+    }
+    let mut timeline = Timeline::default();
+    let mut all = operations.to_vec();
+    for (revision, changes) in told.swap_remove(0) {
+        all.extend(far_behind::operation(&changes));
+        timeline.push(revision, changes)?;
+    }
+    if let Some(folder) = report {
+        foreign::write(folder, operations, subscriptions, &timeline)?;
+    }
+    cluster.check_same_data().await?;
+    let judged = history::check(&timeline, &all)?;
+    let mut events = 0;
+    for subscription in subscriptions {
+        events += watch::check(&timeline, subscription, false)?;
+    }
+    ensure!(events > 0, "no subscriber heard of anything");
+    Ok(Summary {
+        events,
+        revision,
+        answered: judged.answered,
+        unknown: judged.unknown,
+        found: judged.found,
+        longest_gap: Duration::ZERO,
+    })
+}
+
+/// Returns all changes up to a revision, as a watch on this member reports them.
+async fn changes(
+    cluster: &Cluster,
+    member: usize,
+    last: i64,
+) -> Result<BTreeMap<i64, Vec<Change>>> {
+    let client = cluster.client(member).await?;
+    let create = WatchCreateRequest {
+        key: "\0".into(),
+        range_end: "\0".into(),
+        start_revision: 1,
+        ..Default::default()
+    };
+    let mut stream = client.start_watch(create).await?;
+    let mut all: BTreeMap<i64, Vec<Change>> = BTreeMap::new();
+    while all.keys().next_back().is_none_or(|newest| *newest < last) {
+        let response = stream.message().await?.context("the watch ended")?;
+        ensure!(!response.canceled, "the watch was cancelled: {response:?}");
+        for event in response.events {
+            let put = event.r#type() == EventType::Put;
+            let row = event.kv.context("an event has a key")?;
+            let change = Change {
+                key: row.key.clone(),
+                row: put.then(|| row.clone()),
+            };
+            all.entry(row.mod_revision).or_default().push(change);
+        }
+    }
+    Ok(all)
+}

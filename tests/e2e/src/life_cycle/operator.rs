@@ -1,0 +1,409 @@
+//! Carries out operations on real processes.
+
+mod full_disk;
+mod other_programs;
+
+use std::fs;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use ferrod_client::{Client, KeyRange};
+use ferrod_harness::clock::poll;
+use ferrod_harness::member_files::{data_file, first_segment, flip_in_the_middle, member_dir};
+use ferrod_harness::{Cluster, PATIENCE, Program, Setup};
+use ferrod_proto::ApiError;
+
+use super::bystanders::Bystanders;
+use super::certificates::PeerCertificates;
+use super::model::Model;
+use super::operation::{Operation, Step};
+
+/// A cluster, what it must contain, and its latest backup.
+pub(super) struct Operator {
+    pub(super) program: Program,
+    folder: PathBuf,
+    certificates: PeerCertificates,
+    pub(super) cluster: Cluster,
+    pub(super) model: Model,
+    /// The model at the time of the backup.
+    saved: Model,
+    restores_count: usize,
+}
+
+impl Operator {
+    /// Starts a cluster, writes to it, and saves a first backup.
+    pub(super) async fn begin(
+        program: &Program,
+        folder: &Path,
+        members: usize,
+    ) -> Result<Operator> {
+        // Without the check, members can change without waiting for seconds after each start.
+        let program = program
+            .clone()
+            .flag("--strict-reconfig-check=false")
+            .flag("--bcrypt-cost=4")
+            .behind_proxy();
+        let (certificates, program) = PeerCertificates::new(&folder.join("certificates"), program)?;
+        let cluster = Cluster::start(program.clone(), &folder.join("first"), members).await?;
+        let model = Model::begin(&cluster.setup(0).endpoint()).await?;
+        let mut operator = Operator {
+            program,
+            folder: folder.to_owned(),
+            certificates,
+            cluster,
+            saved: model.clone(),
+            model,
+            restores_count: 0,
+        };
+        operator.write_and_check(0).await?;
+        operator.back_up(0).await?;
+        Ok(operator)
+    }
+
+    /// Carries out an operation, writes, and compares each member with the model.
+    pub(super) async fn take(&mut self, step: Step) -> Result<()> {
+        let member = usize::from(step.choice) % self.cluster.members().len();
+        let bystanders = match step.operation.has_bystanders() {
+            true => Some(self.begin_bystanders().await?),
+            false => None,
+        };
+        self.carry_out(step, member).await?;
+        if let Some(bystanders) = bystanders {
+            self.end_bystanders(bystanders).await?;
+        }
+        self.write_and_check(step.choice).await
+    }
+
+    async fn begin_bystanders(&self) -> Result<Bystanders> {
+        let endpoint = |member| self.cluster.setup(member).endpoint();
+        let endpoints: Vec<String> = self.cluster.members().map(endpoint).collect();
+        Bystanders::begin(&self.model, &endpoints).await
+    }
+
+    async fn end_bystanders(&mut self, bystanders: Bystanders) -> Result<()> {
+        self.wait_for_leader().await?;
+        let client = self.client(0).await?;
+        let ended = bystanders.end(&mut self.model, &client).await;
+        ended.context("the clients meanwhile")
+    }
+
+    /// Carries out operations, each at the first member.
+    pub(super) async fn take_all(&mut self, operations: &[Operation]) -> Result<()> {
+        for operation in operations.iter().copied() {
+            let done = self
+                .take(Step {
+                    operation,
+                    choice: 0,
+                })
+                .await;
+            done.with_context(|| operation.to_string())?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn write_and_check(&mut self, choice: u8) -> Result<()> {
+        self.wait_for_leader().await?;
+        let through = usize::from(choice / 4) % self.cluster.members().len();
+        let client = self.client(through).await?;
+        self.model
+            .write(&client, choice.into())
+            .await
+            .context("write")?;
+        for member in self.cluster.members() {
+            let setup = self.cluster.setup(member);
+            let checked = self.model.check(&setup.endpoint()).await;
+            checked.with_context(|| format!("at member {}", setup.name()))?;
+        }
+        Ok(())
+    }
+
+    async fn carry_out(&mut self, step: Step, member: usize) -> Result<()> {
+        match step.operation {
+            Operation::Backup => self.back_up(member).await,
+            Operation::RestoreOnOne => self.restore(1).await,
+            Operation::RestoreOnAll => self.restore(3).await,
+            Operation::RestoreUnequally => self.restore_unequally(step.choice).await,
+            Operation::Migrate => self.migrate().await,
+            Operation::Upgrade => self.upgrade(step.choice).await,
+            Operation::FullDisk => self.fill_disk(member).await,
+            Operation::ResetConnections => {
+                self.cluster.reset_connections();
+                Ok(())
+            }
+            Operation::NewCertificates => {
+                self.certificates.renew()?;
+                // Only new connections use them.
+                self.cluster.reset_connections();
+                Ok(())
+            }
+            Operation::AddVoter => self.add(member, false).await,
+            Operation::AddLearner => self.add(member, true).await,
+            Operation::Remove => self.remove(member, false).await,
+            Operation::Replace => {
+                self.remove(member, true).await?;
+                self.wait_for_leader().await?;
+                self.add(0, false).await
+            }
+            Operation::ForceNewCluster => self.force_new_cluster(member).await,
+            Operation::DamageLog => {
+                self.restart_after(member, |setup| flip_in_the_middle(&first_segment(setup)?))
+                    .await
+            }
+            Operation::DamageDatabase => self.restart_after(member, overwrite_database).await,
+            Operation::LoseDatabase => self.restart_after(member, remove_database).await,
+            Operation::Restart => self.restart_after(member, |_| Ok(())).await,
+            Operation::Kill => {
+                self.cluster.kill(member)?;
+                self.cluster.restart(member).await
+            }
+            Operation::KillAll => {
+                self.cluster.kill_all()?;
+                self.cluster.start_all().await
+            }
+            Operation::Defragment => Ok(self.client(member).await?.defragment().await.map(drop)?),
+            Operation::Compact => {
+                let client = self.client(member).await?;
+                self.model.compact(&client).await
+            }
+            Operation::AuthOn | Operation::AuthOff => {
+                let client = self.client(member).await?;
+                self.model
+                    .set_auth(&client, step.operation == Operation::AuthOn)
+                    .await
+            }
+        }
+    }
+
+    pub(super) async fn client(&self, member: usize) -> Result<Client> {
+        self.model
+            .connect(&self.cluster.setup(member).endpoint())
+            .await
+    }
+
+    /// Waits until each member has a leader again: an operation may have cost the last one.
+    async fn wait_for_leader(&self) -> Result<()> {
+        for member in self.cluster.members() {
+            let read = poll(PATIENCE, async || {
+                self.client(member)
+                    .await
+                    .ok()?
+                    .get(KeyRange::single("any"))
+                    .await
+                    .ok()
+            });
+            let log = || self.cluster.setup(member).log_tail(8);
+            read.await
+                .with_context(|| format!("member {member} answers no read\n{}", log()))?;
+        }
+        Ok(())
+    }
+
+    async fn id(&self, member: usize) -> Result<u64> {
+        let header = self.client(member).await?.status().await?.header;
+        Ok(header.context("an answer has a header")?.member_id)
+    }
+
+    pub(super) fn backup_file(&self) -> PathBuf {
+        self.folder.join("backup.db")
+    }
+
+    async fn back_up(&mut self, member: usize) -> Result<()> {
+        self.save(member, &self.backup_file()).await?;
+        self.saved = self.model.clone();
+        Ok(())
+    }
+
+    async fn save(&self, member: usize, file: &Path) -> Result<()> {
+        let mut stream = self.client(member).await?.snapshot().await?;
+        let mut backup = Vec::new();
+        while let Some(response) = stream.next().await? {
+            backup.extend(response.blob);
+        }
+        Ok(fs::write(file, backup)?)
+    }
+
+    /// Replaces the cluster by a new one that has not started yet.
+    fn give_up_cluster(&mut self, members: usize) -> Result<()> {
+        self.restores_count += 1;
+        let folder = self
+            .folder
+            .join(format!("restored-{}", self.restores_count));
+        self.cluster = Cluster::new(self.program.clone(), &folder, members)?;
+        self.model = self.saved.clone();
+        Ok(())
+    }
+
+    async fn restore(&mut self, members: usize) -> Result<()> {
+        self.give_up_cluster(members)?;
+        for member in self.cluster.members() {
+            restore(&self.backup_file(), self.cluster.setup(member), &[]).await?;
+        }
+        self.cluster.start_all().await
+    }
+
+    /// The odd member has no data, a raised revision, or a later backup.
+    async fn restore_unequally(&mut self, choice: u8) -> Result<()> {
+        let (backup, later) = (self.backup_file(), self.folder.join("later.db"));
+        // Its revision may be that of the first backup, but not its leases.
+        self.client(0).await?.lease_grant(100_000, 0).await?;
+        self.save(0, &later).await?;
+        self.give_up_cluster(3)?;
+        let odd = usize::from(choice) % 3;
+        for member in self.cluster.members() {
+            let setup = self.cluster.setup(member);
+            match choice / 3 % 3 {
+                _ if member != odd => restore(&backup, setup, &[]).await?,
+                0 => {}
+                1 => {
+                    restore(
+                        &backup,
+                        setup,
+                        &["--bump-revision=1000", "--mark-compacted"],
+                    )
+                    .await?
+                }
+                _ => restore(&later, setup, &[]).await?,
+            }
+            self.cluster.spawn(member)?;
+        }
+        let refused = ends_with(&mut self.cluster, odd, "began with different data:").await;
+        refused.context("a member with other data is not refused")?;
+        let setup = self.cluster.setup(odd);
+        fs::remove_dir_all(setup.data_dir())?;
+        restore(&backup, setup, &[]).await?;
+        self.cluster.start_all().await
+    }
+
+    async fn add(&mut self, through: usize, is_learner: bool) -> Result<()> {
+        let client = self.client(through).await?;
+        let new = self.cluster.prepare_joining()?;
+        let added = client
+            .member_add(vec![self.cluster.setup(new).advertised_url()], is_learner)
+            .await?;
+        let id = added.member.context("the new member")?.id;
+        self.cluster.restart(new).await?;
+        self.model
+            .check_stranger(&self.cluster.setup(new).endpoint())
+            .await?;
+        if is_learner {
+            let promoted = poll(PATIENCE, async || match client.member_promote(id).await {
+                Err(error) if error.api() == Some(ApiError::LearnerNotReady) => None,
+                promoted => Some(promoted),
+            });
+            promoted.await.context("the learner does not catch up")??;
+        }
+        Ok(())
+    }
+
+    async fn remove(&mut self, member: usize, is_lost: bool) -> Result<()> {
+        let id = self.id(member).await?;
+        let client = self.client(self.cluster.other_than(member)).await?;
+        if is_lost {
+            self.cluster.forget(member);
+            self.wait_for_leader().await?;
+        }
+        client.member_remove(id).await?;
+        if !is_lost {
+            self.cluster.wait_end(member).await?;
+            self.cluster.forget(member);
+        }
+        Ok(())
+    }
+
+    async fn force_new_cluster(&mut self, survivor: usize) -> Result<()> {
+        self.cluster.kill_all()?;
+        for member in self
+            .cluster
+            .members()
+            .rev()
+            .filter(|member| *member != survivor)
+        {
+            self.cluster.forget(member);
+        }
+        self.cluster
+            .configure(|_, setup| setup.flag("--force-new-cluster=true"));
+        self.cluster.restart(0).await?;
+        self.cluster
+            .configure(|_, setup| setup.flag("--force-new-cluster=false"));
+        Ok(())
+    }
+
+    pub(super) async fn restart_after(
+        &mut self,
+        member: usize,
+        change: impl FnOnce(&Setup) -> Result<()>,
+    ) -> Result<()> {
+        self.cluster.stop(member).await?;
+        change(self.cluster.setup(member))?;
+        self.cluster.restart(member).await
+    }
+}
+
+/// Waits until a member ends with an error that has these words.
+pub(super) async fn ends_with(cluster: &mut Cluster, member: usize, words: &str) -> Result<()> {
+    let ended = cluster.wait_end(member).await?;
+    let setup = cluster.setup(member);
+    // The log is still being copied, and other threads may have written to it after the error.
+    let says_why = poll(PATIENCE, async || {
+        let log = setup.log();
+        let (_, last_run) = log.rsplit_once("starting an etcd server")?;
+        let is_reason = |line: &str| line.contains(r#""level":"fatal""#) && line.contains(words);
+        last_run.lines().any(is_reason).then_some(())
+    });
+    ensure!(
+        !ended.success() && says_why.await.is_some(),
+        "{ended}: {}",
+        setup.log_tail(8)
+    );
+    Ok(())
+}
+
+fn overwrite_database(setup: &Setup) -> Result<()> {
+    let file = fs::OpenOptions::new().write(true).open(data_file(setup)?)?;
+    Ok(file.write_all_at(&[0x5a; 32 << 10], 0)?)
+}
+
+pub(super) fn remove_database(setup: &Setup) -> Result<()> {
+    Ok(fs::remove_dir_all(member_dir(setup).join("db"))?)
+}
+
+/// Runs `ferroctl snapshot restore` for a member that does not run yet.
+pub(super) async fn restore(backup: &Path, member: &Setup, flags: &[&str]) -> Result<()> {
+    let flags = flags.iter().map(|flag| (*flag).to_owned());
+    ferroctl(
+        restore_words(backup, member)
+            .into_iter()
+            .chain(flags)
+            .collect(),
+    )
+    .await
+}
+
+/// The arguments with which ferroctl and etcdutl restore a member.
+fn restore_words(backup: &Path, member: &Setup) -> Vec<String> {
+    vec![
+        "snapshot".to_owned(),
+        "restore".to_owned(),
+        backup.display().to_string(),
+        format!("--name={}", member.name()),
+        format!("--initial-cluster={}", member.initial_cluster()),
+        format!("--initial-advertise-peer-urls={}", member.advertised_url()),
+        format!("--data-dir={}", member.data_dir().display()),
+    ]
+}
+
+async fn ferroctl(words: Vec<String>) -> Result<()> {
+    let running = tokio::task::spawn_blocking(move || {
+        let (mut output, mut errors) = (Vec::new(), Vec::new());
+        let terminal = ferrod_ctl::Terminal::new(std::io::empty(), &mut output, &mut errors);
+        let words = ["ferroctl".to_owned()]
+            .into_iter()
+            .chain(words)
+            .map(Into::into);
+        let code = ferrod_ctl::run(words, ferrod_ctl::Environment::default(), terminal);
+        ensure!(code == 0, "ferroctl: {}", String::from_utf8_lossy(&errors));
+        Ok(())
+    });
+    running.await?
+}

@@ -1,0 +1,100 @@
+//! Operations that begin with a cluster of etcd or of the last release.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use ferrod_harness::HOLD;
+use ferrod_harness::Program;
+use ferrod_harness::binaries;
+
+use super::{Operator, ferroctl, restore_words};
+
+impl Operator {
+    pub(super) async fn migrate(&mut self) -> Result<()> {
+        self.serve_backup(&binaries::etcd("etcd")?, &binaries::etcd("etcdutl")?)
+            .await?;
+        for member in self.cluster.members() {
+            self.cluster.stop(member).await?;
+        }
+        for member in self.cluster.members() {
+            let dir = format!(
+                "--data-dir={}",
+                self.cluster.setup(member).data_dir().display()
+            );
+            ferroctl(vec!["migrate".to_owned(), dir]).await?;
+            let guard = self.cluster.setup(member).data_dir().join("member/snap");
+            ensure!(
+                guard.is_file(),
+                "nothing keeps etcd out of a migrated directory"
+            );
+        }
+        self.cluster
+            .configure(|_, setup| setup.program(self.program.clone()));
+        self.cluster.start_all().await
+    }
+
+    /// If the level is held, one member is rolled back and upgraded again.
+    pub(super) async fn upgrade(&mut self, choice: u8) -> Result<()> {
+        let released = binaries::released("ferrod")?;
+        self.serve_backup(&released, &binaries::released("ferroctl")?)
+            .await?;
+        let is_held = choice % 2 == 1;
+        let program = match is_held {
+            true => self.program.clone().flag(HOLD),
+            false => self.program.clone(),
+        };
+        for member in self.cluster.members() {
+            self.replace_program(member, &program, choice).await?;
+        }
+        if is_held {
+            let member = usize::from(choice) % self.cluster.members().len();
+            let old = self.program.clone().binary(&released);
+            self.replace_program(member, &old, choice).await?;
+            self.replace_program(member, &program, choice).await?;
+        }
+        Ok(())
+    }
+
+    /// Half of the choices kill the member, so that the other program finds entries to replay.
+    async fn replace_program(
+        &mut self,
+        member: usize,
+        program: &Program,
+        choice: u8,
+    ) -> Result<()> {
+        let bystanders = self.begin_bystanders().await?;
+        if choice % 4 < 2 {
+            self.cluster.stop(member).await?;
+        } else {
+            self.cluster.kill(member)?;
+        }
+        self.cluster
+            .configure(|other, setup| match other == member {
+                true => setup.program(program.clone()),
+                false => setup,
+            });
+        self.cluster.restart(member).await?;
+        self.end_bystanders(bystanders).await?;
+        self.write_and_check(choice).await
+    }
+
+    /// Replaces the cluster by three members of another server, whose own tool restores the backup.
+    async fn serve_backup(&mut self, server: &Path, tool: &Path) -> Result<()> {
+        self.give_up_cluster(3)?;
+        let program = self.program.clone().binary(server);
+        self.cluster
+            .configure(|_, setup| setup.program(program.clone()));
+        for member in self.cluster.members() {
+            let words = restore_words(&self.backup_file(), self.cluster.setup(member));
+            let output = Command::new(tool).args(words).output()?;
+            ensure!(
+                output.status.success(),
+                "{}",
+                String::from_utf8_lossy(&output.stderr)
+            );
+        }
+        self.cluster.start_all().await?;
+        self.write_and_check(0).await
+    }
+}

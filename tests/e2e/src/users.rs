@@ -1,0 +1,69 @@
+//! Real software that keeps its data in etcd does its main job on a cluster of ferrod, while the
+//! leader is killed.
+//!
+//! `cargo xtask users` installs the software and starts these scenarios. Each is a file of this
+//! folder, with a function `run` that fails if anything was lost.
+
+mod chart;
+mod daemon;
+mod kubernetes;
+mod rook;
+
+mod coredns;
+mod documented;
+mod m3;
+mod openstack;
+mod patroni;
+mod worker;
+
+use anyhow::Result;
+use ferrod_harness::run_alone;
+
+pub(crate) use daemon::Daemon;
+
+/// Options of the suite.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Options {
+    /// What runs on ferrod
+    pub software: Software,
+    /// This process has a network of its own already
+    #[arg(long, hide = true)]
+    pub is_alone: bool,
+}
+
+/// Software with a scenario.
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+pub enum Software {
+    /// Kubernetes' judgement of ferrod's own manifests
+    Chart,
+    /// A control plane with simulated nodes
+    Kubernetes,
+    /// Custom resources of the storage operator Rook
+    Rook,
+    /// A name server whose records are keys
+    Coredns,
+    /// Placements and elections of a database for metrics
+    M3,
+    /// Locks, groups and a cache for services
+    Openstack,
+    /// PostgreSQL on two hosts
+    Patroni,
+}
+
+/// Runs the scenario of a software.
+///
+/// # Errors
+/// If a program is missing, or something was lost.
+pub fn run(options: &Options) -> Result<()> {
+    match options.software {
+        // The programs of Kubernetes listen on fixed ports.
+        Software::Chart | Software::Kubernetes | Software::Rook if !options.is_alone => run_alone(),
+        Software::Chart => chart::run(),
+        Software::Kubernetes => kubernetes::run(),
+        Software::Rook => rook::run(),
+        Software::Coredns => coredns::run(),
+        Software::M3 => m3::run(),
+        Software::Openstack => openstack::run(),
+        Software::Patroni => patroni::run(),
+    }
+}

@@ -1,0 +1,358 @@
+//! Runs seeds and reports the results.
+
+use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use ferrod_env::Mutant;
+#[cfg(feature = "mutants")]
+use ferrod_env::activate;
+use ferrod_harness::check::history::Summary;
+use ferrod_harness::clock::now;
+use parking_lot::Mutex;
+
+use super::plan::Plan;
+use super::trace::Trace;
+use super::world::{Counts, World};
+
+/// Options of the suite.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Options {
+    /// Only this seed
+    #[arg(long)]
+    pub seed: Option<u64>,
+    /// These seeds, as FIRST..END
+    #[arg(long, value_parser = parse_range, conflicts_with = "seed")]
+    pub seeds: Option<Range<u64>>,
+    /// Begins with the seeds that failed once
+    #[arg(long)]
+    pub failed_before: bool,
+    /// As many seeds as so many minutes of real time allow
+    #[arg(long)]
+    pub minutes: Option<u64>,
+    /// Prints everything that happens; for one seed
+    #[arg(long)]
+    pub trace: bool,
+    /// Seeds or mutants that run in parallel; all processors by default
+    #[arg(long)]
+    pub jobs: Option<usize>,
+    /// Runs each seed twice and compares
+    #[arg(long)]
+    pub twice: bool,
+    /// Switches a mutant on, a bug that some seed must find: its name, or `all`; only in builds
+    /// with feature `mutants`
+    #[arg(long)]
+    pub mutants: Option<String>,
+}
+
+/// Seeds that failed once: a number at the start of each line, then the fault.
+const FAILED_SEEDS: &str = include_str!("failed_seeds.txt");
+
+fn failed_seeds() -> impl Iterator<Item = u64> {
+    let lines = FAILED_SEEDS.lines().filter(|line| !line.starts_with('#'));
+    lines.map(|line| {
+        let number = line.split(' ').next().unwrap_or_default();
+        number
+            .parse()
+            .expect("a line of failed_seeds.txt begins with a seed")
+    })
+}
+
+fn parse_range(text: &str) -> Result<Range<u64>, String> {
+    let (low, high) = text.split_once("..").ok_or("expected FIRST..END")?;
+    let number = |text: &str| text.parse().map_err(|_| format!("{text} is not a number"));
+    Ok(number(low)?..number(high)?)
+}
+
+/// One run of a seed.
+struct Finished {
+    hash: u64,
+    steps: u64,
+    time: Duration,
+    counts: Counts,
+    elections: usize,
+    verdict: Result<Summary, String>,
+    lines: Vec<String>,
+}
+
+/// Runs seeds until they or the time are used up; a failure ends it.
+///
+/// covers: C-11
+///
+/// # Errors
+/// The first broken promise, with the command that repeats the run.
+pub fn run(options: &Options) -> Result<()> {
+    if let Some(name) = &options.mutants {
+        return find_mutants(name, options.minutes.unwrap_or(3), options.jobs);
+    }
+    let seeds = match (options.seed, &options.seeds) {
+        (Some(seed), _) => seed..seed + 1,
+        (None, Some(seeds)) => seeds.clone(),
+        (None, None) => 0..u64::MAX,
+    };
+    let failed = options.failed_before.then(failed_seeds);
+    let seeds = failed.into_iter().flatten().chain(seeds);
+    let began = now();
+    let limit = options
+        .minutes
+        .map(|minutes| Duration::from_secs(60 * minutes));
+    let limit = limit
+        .or((options.seed.is_none() && options.seeds.is_none()).then_some(Duration::from_secs(60)));
+    let total = Mutex::new(Total::default());
+    let failure = Mutex::new(None);
+    in_parallel(options.jobs, seeds, |seed| {
+        if failure.lock().is_some() || limit.is_some_and(|limit| now() - began >= limit) {
+            return false;
+        }
+        match check(seed, options) {
+            Ok(finished) => total.lock().add(&finished),
+            Err(error) => *failure.lock() = Some(error),
+        }
+        true
+    });
+    if let Some(error) = failure.into_inner() {
+        return Err(error);
+    }
+    total.into_inner().print(now() - began);
+    Ok(())
+}
+
+/// Calls `work` with each item, on several threads, until it returns `false`.
+fn in_parallel<T: Send>(
+    jobs: Option<usize>,
+    items: impl Iterator<Item = T> + Send,
+    work: impl Fn(T) -> bool + Sync,
+) {
+    let jobs = jobs.or_else(|| std::thread::available_parallelism().ok().map(Into::into));
+    let items = Mutex::new(items);
+    let next = || items.lock().next();
+    std::thread::scope(|scope| {
+        for _ in 0..jobs.unwrap_or(1) {
+            scope.spawn(|| while next().is_some_and(&work) {});
+        }
+    });
+}
+
+/// Runs a seed once or twice.
+///
+/// # Errors
+/// The broken promise.
+fn check(seed: u64, options: &Options) -> Result<Finished> {
+    let single = options.seed.is_some();
+    let finished = once(seed, false, options.trace && single);
+    if let Err(violation) = &finished.verdict {
+        report(seed, &finished, violation);
+        anyhow::bail!("seed {seed} breaks a promise");
+    }
+    if options.twice {
+        let again = once(seed, false, false);
+        ensure!(
+            (again.hash, again.steps) == (finished.hash, finished.steps),
+            "C-11: seed {seed} ran differently the second time: {:x} after {} steps, then {:x} after {}",
+            finished.hash,
+            finished.steps,
+            again.hash,
+            again.steps
+        );
+    }
+    if single {
+        println!(
+            "seed {seed}: trace {:016x}, {} steps",
+            finished.hash, finished.steps
+        );
+    }
+    Ok(finished)
+}
+
+/// Switches each mutant on and runs seeds until one finds it.
+///
+/// covers: C-12, P-L-02
+fn find_mutants(name: &str, minutes: u64, jobs: Option<usize>) -> Result<()> {
+    ensure!(
+        cfg!(feature = "mutants"),
+        "this build has no mutants; use `cargo xtask sim --mutants`"
+    );
+    let is_chosen = |mutant: &Mutant| name == "all" || format!("{mutant:?}") == name;
+    let chosen: Vec<Mutant> = Mutant::ALL.into_iter().filter(is_chosen).collect();
+    ensure!(
+        !chosen.is_empty(),
+        "no mutant has this name; there are: {:?}",
+        Mutant::ALL
+    );
+    // Some are found by a panic, whose message is reported here.
+    std::panic::set_hook(Box::new(|_| {}));
+    let missed = Mutex::new(Vec::new());
+    in_parallel(jobs, chosen.iter(), |mutant| {
+        // The switch is one of this thread.
+        activate(Some(*mutant));
+        let began = now();
+        let limit = Duration::from_secs(60 * minutes);
+        let found = (0..u64::MAX)
+            .take_while(|_| now() - began < limit)
+            .find_map(|seed| Some((seed, once(seed, false, false).verdict.err()?)));
+        let took = (now() - began).as_secs_f64();
+        match found {
+            Some((seed, violation)) => {
+                let short: String = violation.chars().take(150).collect();
+                println!("mutant {mutant:?}: found by seed {seed} after {took:.1} s: {short}");
+            }
+            None => {
+                println!("mutant {mutant:?}: NOT FOUND in {took:.0} s");
+                missed.lock().push(*mutant);
+            }
+        }
+        true
+    });
+    let missed = missed.into_inner();
+    println!(
+        "{} of {} mutants found",
+        chosen.len() - missed.len(),
+        chosen.len()
+    );
+    ensure!(missed.is_empty(), "not found: {missed:?}");
+    Ok(())
+}
+
+/// Without feature `mutants` there is nothing to switch.
+#[cfg(not(feature = "mutants"))]
+fn activate(_mutant: Option<Mutant>) {}
+
+fn once(seed: u64, lines: bool, aloud: bool) -> Finished {
+    let mut world = World::new(Plan::new(seed), Trace::new(lines, aloud));
+    let verdict = catch_unwind(AssertUnwindSafe(|| world.run()));
+    let verdict = match verdict {
+        Ok(Ok(summary)) => Ok(summary),
+        Ok(Err(violation)) => Err(violation.to_string()),
+        Err(panic) => Err(format!("a panic: {}", message(&*panic))),
+    };
+    Finished {
+        hash: world.trace.hash(),
+        steps: world.trace.steps(),
+        time: world.time(),
+        counts: world.counts,
+        elections: world.invariants.elections(),
+        verdict,
+        lines: world.trace.lines().map(str::to_owned).collect(),
+    }
+}
+
+fn message(panic: &(dyn std::any::Any + Send)) -> String {
+    let text = panic.downcast_ref::<String>().cloned();
+    let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
+    text.unwrap_or_else(|| "of an unknown kind".to_owned())
+}
+
+/// Repeats a failed run with lines, and says how anybody can.
+fn report(seed: u64, finished: &Finished, violation: &str) {
+    let again = once(seed, true, false);
+    println!("-- the last steps of seed {seed}");
+    again.lines.iter().for_each(|line| println!("{line}"));
+    println!(
+        "-- seed {seed}, step {}, {:?} of its time: {violation}",
+        finished.steps, finished.time
+    );
+    if again.hash != finished.hash {
+        println!(
+            "-- C-11: the second run was another: {:x}, not {:x}",
+            again.hash, finished.hash
+        );
+    }
+    println!("-- to repeat: cargo xtask sim --seed {seed} --trace");
+}
+
+/// Sums over all seeds.
+#[derive(Default)]
+struct Total {
+    seeds: u64,
+    steps: u64,
+    time: Duration,
+    elections: usize,
+    counts: Counts,
+    summary: Summary,
+}
+
+impl Total {
+    fn add(&mut self, finished: &Finished) {
+        self.seeds += 1;
+        self.steps += finished.steps;
+        self.time += finished.time;
+        self.elections += finished.elections;
+        let (sum, one) = (&mut self.counts, &finished.counts);
+        sum.crashes += one.crashes;
+        sum.troubles += one.troubles;
+        sum.renewals += one.renewals;
+        sum.expired += one.expired;
+        sum.watch_events += one.watch_events;
+        sum.flushes += one.flushes;
+        sum.states += one.states;
+        sum.hashes += one.hashes;
+        sum.damages += one.damages;
+        sum.healed += one.healed;
+        sum.healed_together += one.healed_together;
+        sum.changes += one.changes;
+        sum.offered_again += one.offered_again;
+        sum.decisions += one.decisions;
+        sum.denials += one.denials;
+        if let Ok(summary) = &finished.verdict {
+            self.summary.answered += summary.answered;
+            self.summary.refused += summary.refused;
+            self.summary.unknown += summary.unknown;
+            self.summary.found += summary.found;
+        }
+    }
+
+    fn print(&self, took: Duration) {
+        let speed = self.time.as_secs_f64() / took.as_secs_f64().max(1e-9);
+        println!(
+            "{} seeds, {} steps, {:.1} cluster-hours in {:.1} s ({speed:.0} to 1): {} troubles, {} crashes, {} elections, \
+             {} answers, {} refusals, {} unknown ({} took place), {} renewals, {} leases ran out, {} watch events, {} flushes, {} copies of a state, \
+             {} hashes of compactions, {} disks damaged, {} members healed, {} of them while others waited too, {} changes of members, \
+             {} requests offered again after their leader was lost, {} requests of users, {} of them denied",
+            self.seeds,
+            self.steps,
+            self.time.as_secs_f64() / 3600.0,
+            took.as_secs_f64(),
+            self.counts.troubles,
+            self.counts.crashes,
+            self.elections,
+            self.summary.answered,
+            self.summary.refused,
+            self.summary.unknown,
+            self.summary.found,
+            self.counts.renewals,
+            self.counts.expired,
+            self.counts.watch_events,
+            self.counts.flushes,
+            self.counts.states,
+            self.counts.hashes,
+            self.counts.damages,
+            self.counts.healed,
+            self.counts.healed_together,
+            self.counts.changes,
+            self.counts.offered_again,
+            self.counts.decisions,
+            self.counts.denials,
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// covers: C-11
+    #[test]
+    fn a_seed_is_one_run() {
+        let run = |seed| {
+            let finished = once(seed, false, false);
+            finished.verdict.unwrap();
+            (finished.hash, finished.steps)
+        };
+        let seeds = 3..6;
+        let first: Vec<_> = seeds.clone().map(run).collect();
+        let second: Vec<_> = seeds.map(run).collect();
+        assert_eq!(first, second);
+        assert!(first[0] != first[1] && first[1] != first[2]);
+    }
+}
