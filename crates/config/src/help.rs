@@ -16,19 +16,20 @@ Usage:
     Show the version.
 
   ferrod -h | --help
-    Show this text and all flags.
+    Show this help and all flags.
 
   ferrod --config-file PATH
-    Start a server with the settings in a file; other flags and the environment are ignored.
+    Start a server from a configuration file. Other flags and environment variables are ignored,
+    except for --max-cluster-level, --raft-read-timeout and --raft-write-timeout.
 
   ferrod gateway
     Forward TCP connections to the members of a cluster.
 
   ferrod grpc-proxy
-    Pass gRPC calls on to the members of a cluster.
+    Proxy gRPC requests to the members of a cluster.
 
-Flags may be written with one dash or two. Each can also be given by a variable:
---data-dir by ETCD_DATA_DIR, and so on.
+Flags can be written with one dash or two. Each can also be set with an environment variable:
+ETCD_DATA_DIR for --data-dir, and so on.
 ";
 
 const GROUPS: [(FlagGroup, &str); 10] = [
@@ -67,7 +68,7 @@ pub(crate) fn flags_text() -> String {
             }
         }
     }
-    text.push_str("\nAn unsafe feature may break what the server promises otherwise.\n");
+    text.push_str("\nUnsafe features can void the server's usual guarantees.\n");
     text
 }
 

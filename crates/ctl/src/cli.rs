@@ -39,31 +39,31 @@ pub(crate) struct Ctl {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Alarm related commands
+    /// Lists and clears alarms
     Alarm(AlarmGroup),
-    /// Authentication related commands
+    /// Enables, disables and inspects authentication
     Auth(AuthGroup),
-    /// Measures properties of the cluster
+    /// Runs performance and memory checks against the cluster
     Check(CheckGroup),
-    /// Deletes the history of all keys below a revision
+    /// Discards the history of all keys before a revision
     #[command(override_usage = "compaction [options] <revision>")]
     Compaction(Compaction),
-    /// Generates a completion script for a shell
+    /// Generates a shell completion script
     #[command(override_usage = "completion <bash|zsh|fish|powershell>")]
     Completion(Plain),
     /// Inspects the files of a stopped member
     Debug(DebugGroup),
-    /// Defragments the storage of the member at each endpoint
+    /// Defragments the database of the member at each endpoint
     Defrag(Defrag),
     /// Deletes a key or a range of keys
     #[command(override_usage = "del [options] <key> [range_end]")]
     Del(Del),
-    /// Downgrade related commands
+    /// Manages a downgrade of the cluster version
     Downgrade(DowngradeGroup),
-    /// Takes part in the election of a leader, or shows the leaders
+    /// Campaigns in a named election, or observes its leader
     #[command(override_usage = "elect <election-name> [proposal]")]
     Elect(Elect),
-    /// Endpoint related commands
+    /// Shows the health, status or hash of each endpoint
     Endpoint(EndpointGroup),
     /// Reads a key or a range of keys
     #[command(override_usage = "get [options] <key> [range_end]")]
@@ -74,20 +74,20 @@ pub(crate) enum Command {
     /// Shows help for a command
     #[command(override_usage = "help [command]")]
     Help(Plain),
-    /// Lease related commands
+    /// Manages leases
     Lease(LeaseGroup),
     /// Acquires a named lock
     #[command(override_usage = "lock <lockname> [exec-command arg1 arg2 ...]")]
     Lock(LockOptions),
-    /// Lists a directory of the key space, with the number and size of the keys below it
+    /// Lists a directory of the key space, with key counts and sizes
     #[command(override_usage = "ls [directory]")]
     Ls(Plain),
-    /// Copies keys to another cluster, and keeps the copy up to date
+    /// Mirrors keys to another cluster and keeps them up to date
     #[command(override_usage = "make-mirror [options] <destination>")]
     MakeMirror(MakeMirror),
-    /// Membership related commands
+    /// Manages cluster membership
     Member(MemberGroup),
-    /// Turns the data directory of a stopped etcd into one of ferrod
+    /// Converts a stopped etcd member's data directory to ferrod's format
     #[command(override_usage = "migrate --data-dir <dir> [options]")]
     Migrate(Migrate),
     /// Transfers leadership to another member of the cluster
@@ -100,24 +100,24 @@ pub(crate) enum Command {
         override_usage = "put [options] <key> <value> (<value> can also be given from stdin)"
     )]
     Put(Put),
-    /// Role related commands
+    /// Manages roles and their permissions
     Role(RoleGroup),
-    /// Manages snapshots of the storage
+    /// Manages database snapshots
     Snapshot(SnapshotGroup),
     /// Shows members, rates and latencies, refreshed every second
     #[command(override_usage = "top [options]")]
     Top(Top),
-    /// Shows the key space as a tree of directories, with the number and size of their keys
+    /// Shows the key space as a directory tree, with key counts and sizes
     #[command(override_usage = "tree [options] [directory]")]
     Tree(Tree),
-    /// Runs a transaction: comparisons that choose one of two lists of requests
+    /// Runs a transaction read from standard input
     #[command(override_usage = "txn [options]")]
     Txn(TxnOptions),
-    /// User related commands
+    /// Manages users and their roles
     User(UserGroup),
     /// Prints the version
     Version(Plain),
-    /// Prints the events of a key or a range of keys
+    /// Watches a key or a range of keys and prints each change
     #[command(
         override_usage = "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]"
     )]
@@ -133,46 +133,46 @@ pub(crate) struct Plain {
 
 #[derive(Debug, Args)]
 pub(crate) struct Get {
-    /// Linearizable (l) or serializable (s)
+    /// Read consistency: l (linearizable) or s (serializable)
     #[arg(long, value_name = "string", default_value = "l")]
     pub(crate) consistency: String,
-    /// Order of the results: ASCEND or DESCEND
+    /// Sort order: ASCEND or DESCEND
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) order: String,
     /// Field to sort by: CREATE, KEY, MODIFY, VALUE or VERSION
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) sort_by: String,
-    /// Maximum number of results, 0 for all
+    /// Maximum number of keys to return (0 means no limit)
     #[arg(long, value_name = "int", default_value = "0", value_parser = int64)]
     pub(crate) limit: i64,
     /// Read all keys with this prefix
     #[arg(long)]
     pub(crate) prefix: bool,
-    /// Read all keys that are greater than or equal to the given one
+    /// Read all keys greater than or equal to the given key, in byte order
     #[arg(long)]
     pub(crate) from_key: bool,
-    /// Read at this revision
+    /// Revision to read at (0 means the latest)
     #[arg(long, value_name = "int", default_value = "0", value_parser = int64)]
     pub(crate) rev: i64,
     /// Return only the keys
     #[arg(long)]
     pub(crate) keys_only: bool,
-    /// Return only the number of keys, with --write-out=fields
+    /// Return only the number of keys; requires --write-out=fields
     #[arg(long)]
     pub(crate) count_only: bool,
-    /// Print only the values, with --write-out=simple
+    /// Print only the values; requires --write-out=simple
     #[arg(long)]
     pub(crate) print_value_only: bool,
-    /// Only keys created at this revision or later
+    /// Return only keys created at or after this revision (0 means no limit)
     #[arg(long, value_name = "int", default_value = "0", value_parser = int64)]
     pub(crate) min_create_rev: i64,
-    /// Only keys created at this revision or earlier
+    /// Return only keys created at or before this revision (0 means no limit)
     #[arg(long, value_name = "int", default_value = "0", value_parser = int64)]
     pub(crate) max_create_rev: i64,
-    /// Only keys changed at this revision or later
+    /// Return only keys last modified at or after this revision (0 means no limit)
     #[arg(long, value_name = "int", default_value = "0", value_parser = int64)]
     pub(crate) min_mod_rev: i64,
-    /// Only keys changed at this revision or earlier
+    /// Return only keys last modified at or before this revision (0 means no limit)
     #[arg(long, value_name = "int", default_value = "0", value_parser = int64)]
     pub(crate) max_mod_rev: i64,
     /// Receive the results as a stream
@@ -184,16 +184,16 @@ pub(crate) struct Get {
 
 #[derive(Debug, Args)]
 pub(crate) struct Put {
-    /// Lease to attach to the key, in hexadecimal
+    /// ID of the lease to attach the key to, in hexadecimal (0 means no lease)
     #[arg(long, value_name = "string", default_value = "0")]
     pub(crate) lease: String,
     /// Return the previous key-value pair
     #[arg(long)]
     pub(crate) prev_kv: bool,
-    /// Keep the current value
+    /// Keep the key's current value
     #[arg(long)]
     pub(crate) ignore_value: bool,
-    /// Keep the current lease
+    /// Keep the key's current lease
     #[arg(long)]
     pub(crate) ignore_lease: bool,
     #[arg(hide = true)]
@@ -208,10 +208,10 @@ pub(crate) struct Del {
     /// Return the deleted key-value pairs
     #[arg(long)]
     pub(crate) prev_kv: bool,
-    /// Delete all keys that are greater than or equal to the given one
+    /// Delete all keys greater than or equal to the given key, in byte order
     #[arg(long)]
     pub(crate) from_key: bool,
-    /// Delete a range of keys without the delay of 2 seconds
+    /// Skip the warning and the 2-second delay before deleting a range of keys
     #[arg(long)]
     pub(crate) range: bool,
     #[arg(hide = true)]
@@ -220,7 +220,7 @@ pub(crate) struct Del {
 
 #[derive(Debug, Args)]
 pub(crate) struct TxnOptions {
-    /// Prompt for each section
+    /// Prompt for the comparisons, the success requests and the failure requests
     #[arg(long, short)]
     pub(crate) interactive: bool,
     #[arg(hide = true)]
@@ -229,10 +229,10 @@ pub(crate) struct TxnOptions {
 
 #[derive(Debug, Args)]
 pub(crate) struct Top {
-    /// Use all endpoints of the cluster's member list
+    /// Use the endpoints of all members of the cluster
     #[arg(long)]
     pub(crate) cluster: bool,
-    /// Do not watch which keys are written, which makes the server send all changes
+    /// Do not track the most written keys, so that the server need not stream every change
     #[arg(long)]
     pub(crate) no_keys: bool,
     #[arg(hide = true)]
@@ -241,10 +241,10 @@ pub(crate) struct Top {
 
 #[derive(Debug, Args)]
 pub(crate) struct Tree {
-    /// Levels of directories to show
+    /// Number of directory levels to show
     #[arg(long, value_name = "int", default_value = "3", value_parser = int64)]
     pub(crate) depth: i64,
-    /// Entries to show of each directory
+    /// Maximum number of entries to show per directory
     #[arg(long, value_name = "int", default_value = "20", value_parser = int64)]
     pub(crate) limit: i64,
     #[arg(hide = true)]
@@ -253,7 +253,7 @@ pub(crate) struct Tree {
 
 #[derive(Debug, Args)]
 pub(crate) struct Compaction {
-    /// Wait until the history has been removed from the storage
+    /// Wait until the compacted revisions have been deleted from the database
     #[arg(long)]
     pub(crate) physical: bool,
     #[arg(hide = true)]
@@ -268,7 +268,7 @@ pub(crate) struct Watch {
     /// Watch all keys with this prefix
     #[arg(long)]
     pub(crate) prefix: bool,
-    /// First revision to show
+    /// Revision to start watching from (0 means new changes only)
     #[arg(long, value_name = "int", default_value = "0", value_parser = int64)]
     pub(crate) rev: i64,
     /// Show the previous key-value pair of each event
@@ -289,7 +289,7 @@ pub(crate) struct LeaseGroup {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum LeaseCommand {
-    /// Grants a lease
+    /// Grants a lease with a time to live in seconds
     #[command(override_usage = "grant <ttl>")]
     Grant(Plain),
     /// Keeps a lease alive by renewing it
@@ -300,14 +300,14 @@ pub(crate) enum LeaseCommand {
     /// Revokes a lease and deletes its keys
     #[command(override_usage = "revoke <leaseID>")]
     Revoke(Plain),
-    /// Shows the remaining time of a lease
+    /// Shows the remaining time to live of a lease
     #[command(override_usage = "timetolive <leaseID> [options]")]
     Timetolive(LeaseTimeToLive),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct LeaseKeepAlive {
-    /// Renew once, then stop
+    /// Renew the lease once and exit
     #[arg(long)]
     pub(crate) once: bool,
     #[arg(hide = true)]
@@ -331,12 +331,12 @@ pub(crate) struct MemberGroup {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MemberCommand {
-    /// Adds a member to the cluster, before it is started
+    /// Adds a member to the cluster; run this before starting the new member
     #[command(override_usage = "add <memberName> [options]")]
     Add(MemberAdd),
     /// Lists all members of the cluster
     List(MemberList),
-    /// Promotes a learner to a voter
+    /// Promotes a learner to a voting member
     #[command(override_usage = "promote <memberID>")]
     Promote(Plain),
     /// Removes a member from the cluster
@@ -349,10 +349,10 @@ pub(crate) enum MemberCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct MemberAdd {
-    /// Peer URLs of the new member, separated by commas
+    /// Comma-separated peer URLs of the new member
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) peer_urls: String,
-    /// Add the member as a learner
+    /// Add the member as a non-voting learner
     #[arg(long)]
     pub(crate) learner: bool,
     #[arg(hide = true)]
@@ -361,7 +361,7 @@ pub(crate) struct MemberAdd {
 
 #[derive(Debug, Args)]
 pub(crate) struct MemberUpdate {
-    /// New peer URLs of the member, separated by commas
+    /// Comma-separated new peer URLs of the member
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) peer_urls: String,
     #[arg(hide = true)]
@@ -370,7 +370,7 @@ pub(crate) struct MemberUpdate {
 
 #[derive(Debug, Args)]
 pub(crate) struct MemberList {
-    /// Linearizable (l) or serializable (s)
+    /// Read consistency: l (linearizable) or s (serializable)
     #[arg(long, value_name = "string", default_value = "l")]
     pub(crate) consistency: String,
     #[arg(hide = true)]
@@ -379,7 +379,7 @@ pub(crate) struct MemberList {
 
 #[derive(Debug, Args)]
 pub(crate) struct EndpointGroup {
-    /// Use all endpoints of the cluster's member list
+    /// Use the endpoints of all members of the cluster
     #[arg(long, global = true)]
     pub(crate) cluster: bool,
     #[command(subcommand)]
@@ -398,7 +398,7 @@ pub(crate) enum EndpointCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct EndpointHashkv {
-    /// Hash up to this revision, 0 for the latest
+    /// Revision to hash up to (0 means the latest)
     #[arg(long, value_name = "int", default_value = "0", value_parser = int64)]
     pub(crate) rev: i64,
     #[arg(hide = true)]
@@ -421,10 +421,10 @@ pub(crate) enum AlarmCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct Defrag {
-    /// Use all endpoints of the cluster's member list
+    /// Use the endpoints of all members of the cluster
     #[arg(long)]
     pub(crate) cluster: bool,
-    /// Data directory of the stopped member
+    /// Path to the data directory of the stopped member
     #[arg(long, value_name = "string", hide = true)]
     pub(crate) data_dir: Option<String>,
     #[arg(hide = true)]
@@ -433,7 +433,7 @@ pub(crate) struct Defrag {
 
 #[derive(Debug, Args)]
 pub(crate) struct Hashkv {
-    /// Hash up to this revision, 0 for the latest
+    /// Revision to hash up to (0 means the latest)
     #[arg(long, value_name = "int", default_value = "0", value_parser = int64)]
     pub(crate) rev: i64,
     #[arg(hide = true)]
@@ -448,12 +448,12 @@ pub(crate) struct DowngradeGroup {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum DowngradeCommand {
-    /// Cancels the downgrade
+    /// Cancels the downgrade in progress
     Cancel(Plain),
-    /// Begins to downgrade the cluster
+    /// Starts downgrading the cluster to the target version
     #[command(override_usage = "enable <TARGET_VERSION>")]
     Enable(Plain),
-    /// Checks whether the cluster can be downgraded
+    /// Checks whether the cluster can be downgraded to the target version
     #[command(override_usage = "validate <TARGET_VERSION>")]
     Validate(Plain),
 }
@@ -473,10 +473,10 @@ pub(crate) enum DebugCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct WalDump {
-    /// Data directory of the member
+    /// Path to the data directory of the stopped member
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) data_dir: String,
-    /// Directory of the log, if it is not in the data directory
+    /// Path to the write-ahead log directory, if it is outside the data directory
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) wal_dir: String,
     #[arg(hide = true)]

@@ -76,7 +76,7 @@ enum ProgramCommand {
     /// Forwards TCP connections to the members of a cluster
     #[command(subcommand)]
     Gateway(GatewayCommand),
-    /// Passes gRPC calls on to the members of a cluster
+    /// Proxies gRPC requests to the members of a cluster
     #[command(subcommand)]
     GrpcProxy(GrpcProxyCommand),
 }
@@ -96,16 +96,16 @@ enum GrpcProxyCommand {
 /// Where the members are.
 #[derive(Debug, Args)]
 pub(crate) struct MemberFlags {
-    /// Addresses of the members
+    /// Comma-separated client endpoints of the members
     #[arg(long, value_name = "host:port", value_delimiter = ',', action = ArgAction::Append, default_value = "127.0.0.1:2379")]
     pub(crate) endpoints: Vec<String>,
-    /// Domain whose SRV records name the members
+    /// Domain whose DNS SRV records list the members
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) discovery_srv: String,
-    /// Name of the cluster in these records
+    /// Suffix of the SRV service name, to distinguish several clusters in one domain
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) discovery_srv_name: String,
-    /// Accept members without TLS, or with an unknown certificate, from DNS
+    /// Accept members discovered through DNS even if they have no TLS or an untrusted certificate
     #[arg(long)]
     pub(crate) insecure_discovery: bool,
 }
@@ -118,10 +118,11 @@ pub(crate) struct GatewayFlags {
     pub(crate) listen_addr: String,
     #[command(flatten)]
     pub(crate) members: MemberFlags,
-    /// File with the CAs of the members that DNS names
+    /// Path to the CA certificates used to verify members discovered through DNS. Requires
+    /// --discovery-srv
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) trusted_ca_file: String,
-    /// Pause before a member that could not be reached is tried again; 0 for 5m
+    /// Delay before an unreachable member is retried (0 means 5m)
     #[arg(long, value_name = "duration", default_value = "1m", value_parser = duration)]
     pub(crate) retry_delay: Duration,
 }
@@ -132,7 +133,7 @@ pub(crate) struct GrpcProxyFlags {
     /// Address to listen on
     #[arg(long, value_name = "host:port", default_value = "127.0.0.1:23790")]
     pub(crate) listen_addr: String,
-    /// URL to serve only metrics and health on
+    /// Additional URL that serves only the metrics and health endpoints
     #[arg(long, value_name = "url", default_value = "")]
     pub(crate) metrics_addr: String,
     #[command(flatten)]
@@ -143,26 +144,27 @@ pub(crate) struct GrpcProxyFlags {
     pub(crate) security: SecurityFlags,
     #[command(flatten)]
     pub(crate) address: AddressFlags,
-    /// Prefix of all keys that clients of this proxy can use. They do not see it
+    /// Key prefix that clients of this proxy are confined to. It is added to requests and stripped
+    /// from responses
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) namespace: String,
-    /// Directory for the certificate of --auto-tls
+    /// Path to the directory for the certificate that --auto-tls generates
     #[arg(long, value_name = "string", default_value = "default.proxy")]
     pub(crate) data_dir: String,
-    /// HTTP/2 streams that a client may have open; 0 for no limit
+    /// Maximum number of concurrent streams on one client connection (0 means no limit)
     #[arg(long, value_name = "uint", default_value_t = u32::MAX, value_parser = unsigned)]
     pub(crate) max_concurrent_streams: u32,
-    /// Time after which an idle client is pinged; 0 for 2h
+    /// Idle time after which the proxy pings a client (0 means 2h; the minimum is 1s)
     #[arg(long, value_name = "duration", default_value = "2h", value_parser = duration)]
     pub(crate) grpc_keepalive_interval: Duration,
-    /// Time in which a client must answer a ping; 0 for 20s
+    /// Timeout for a client's reply to a ping (0 means 20s)
     #[arg(long, value_name = "duration", default_value = "20s", value_parser = duration)]
     pub(crate) grpc_keepalive_timeout: Duration,
-    /// Log debug messages
+    /// Enable debug logging
     #[arg(long)]
     pub(crate) debug: bool,
-    /// Never answer a serializable read with an older revision than before. Such reads need a
-    /// quorum then
+    /// Never answer a serializable read with an older revision than an earlier read. Serializable
+    /// reads then require a quorum
     #[arg(long)]
     pub(crate) experimental_serializable_ordering: bool,
     #[command(flatten)]
@@ -172,31 +174,34 @@ pub(crate) struct GrpcProxyFlags {
 /// Connections to the members.
 #[derive(Debug, Args)]
 pub(crate) struct ConnectionFlags {
-    /// Interval at which the list of members is read; 0 keeps the endpoints as they are
+    /// Interval at which the endpoints are refreshed from the member list (0 disables this)
     #[arg(long, value_name = "duration", default_value = "0", value_parser = duration)]
     pub(crate) endpoints_auto_sync_interval: Duration,
-    /// Interval of pings to a member while calls are open; 0 for 10s
+    /// Interval between keepalive pings to a member while requests are in flight (0 means 10s,
+    /// which is also the minimum)
     #[arg(long, value_name = "duration", default_value = "0", value_parser = duration)]
     pub(crate) dial_keepalive_time: Duration,
-    /// Time in which a member must answer a ping; 0 for 20s
+    /// Timeout for a member's reply to a ping (0 means 20s)
     #[arg(long, value_name = "duration", default_value = "20s", value_parser = duration)]
     pub(crate) dial_keepalive_timeout: Duration,
-    /// Largest request for a watch, and of any kind with a namespace; 0 for 2 MiB
+    /// Maximum size of a watch request, or of any request with --namespace, in bytes (0 means 2
+    /// MiB)
     #[arg(long, value_name = "int", default_value_t = 1_572_864, value_parser = unsigned)]
     pub(crate) max_send_bytes: u32,
-    /// Largest response of a watch, and of any kind with a namespace; 0 for 2 GiB
+    /// Maximum size of a watch response, or of any response with --namespace, in bytes (0 means 2
+    /// GiB)
     #[arg(long, value_name = "int", default_value_t = 2_147_483_647, value_parser = unsigned)]
     pub(crate) max_recv_bytes: u32,
-    /// Certificate to show to the members. It must not have a common name
+    /// Path to the client certificate to present to the members. It must not have a common name
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) cert: String,
-    /// Its private key
+    /// Path to the private key for --cert
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) key: String,
-    /// File with the CAs of the members
+    /// Path to the CA certificates used to verify the members
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) cacert: String,
-    /// Accept any certificate of a member
+    /// Do not verify the members' certificates
     #[arg(long)]
     pub(crate) insecure_skip_tls_verify: bool,
 }
@@ -204,31 +209,33 @@ pub(crate) struct ConnectionFlags {
 /// Certificates for clients.
 #[derive(Debug, Args)]
 pub(crate) struct SecurityFlags {
-    /// Certificate to show to clients
+    /// Path to the TLS certificate to present to clients
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) cert_file: String,
-    /// Its private key
+    /// Path to the private key for --cert-file
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) key_file: String,
-    /// File with the CAs of clients, which then need a certificate
+    /// Path to the CA certificates used to verify clients. If set, clients must present a
+    /// certificate
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) trusted_ca_file: String,
-    /// File with revoked certificates of clients
+    /// Path to the certificate revocation list (CRL) for client certificates. Requires
+    /// --trusted-ca-file
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) client_crl_file: String,
-    /// Use TLS with a certificate that the proxy makes for itself
+    /// Generate a self-signed certificate for client connections, unless --cert-file is set
     #[arg(long)]
     pub(crate) auto_tls: bool,
-    /// Years for which such a certificate is valid
+    /// Validity period, in years, of the certificate that --auto-tls generates
     #[arg(long, value_name = "uint", default_value_t = 1, value_parser = unsigned)]
     pub(crate) self_signed_cert_validity: u32,
-    /// Cipher suites for TLS 1.2
+    /// Comma-separated cipher suites to allow for TLS 1.2 client connections
     #[arg(long, value_name = "names", value_delimiter = ',')]
     pub(crate) listen_cipher_suites: Vec<String>,
-    /// Lowest version of TLS: TLS1.2 or TLS1.3
+    /// Minimum TLS version: TLS1.2 or TLS1.3
     #[arg(long, value_name = "string", default_value = "TLS1.2")]
     pub(crate) tls_min_version: String,
-    /// Highest version of TLS; empty for TLS1.3
+    /// Maximum TLS version: TLS1.2 or TLS1.3. If empty, TLS1.3
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) tls_max_version: String,
 }
@@ -236,13 +243,14 @@ pub(crate) struct SecurityFlags {
 /// Where clients find this proxy and others of the same cluster.
 #[derive(Debug, Args)]
 pub(crate) struct AddressFlags {
-    /// Address at which clients reach this proxy; `member list` shows it
+    /// Address that clients should use to reach this proxy, as shown by `member list`
     #[arg(long, value_name = "host:port", default_value = "127.0.0.1:23790")]
     pub(crate) advertise_client_url: String,
-    /// Prefix of the keys under which proxies register their addresses
+    /// Key prefix under which proxies register their addresses. Requires --resolver-ttl
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) resolver_prefix: String,
-    /// Seconds until the address of a dead proxy disappears
+    /// Time after which a stopped proxy's registration expires, in seconds. Requires
+    /// --resolver-prefix
     #[arg(long, value_name = "int", default_value_t = 0, value_parser = signed)]
     pub(crate) resolver_ttl: i64,
 }

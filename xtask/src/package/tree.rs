@@ -32,7 +32,7 @@ pub(super) fn of_ferrod(program: &Path) -> Result<Command> {
         ),
         (
             "grpc-proxy",
-            "Passes gRPC calls on to the members of a cluster",
+            "Proxies gRPC requests to the members of a cluster",
         ),
     ] {
         let start = command("start", &help::ask(program, &[proxy, "start", "--help"])?);

@@ -39,24 +39,24 @@ pub(crate) enum RoleCommand {
     /// Shows the permissions of a role
     #[command(override_usage = "get <role name>")]
     Get(Plain),
-    /// Gives a role access to a key or a range of keys
+    /// Grants a role read, write or readwrite permission on a key or a range of keys
     #[command(
         override_usage = "grant-permission [options] <role name> <permission type> <key> [endkey]"
     )]
     GrantPermission(RolePermission),
     /// Lists all roles
     List(Plain),
-    /// Takes the access to a key or a range of keys from a role
+    /// Revokes a role's permission on a key or a range of keys
     #[command(override_usage = "revoke-permission [options] <role name> <key> [endkey]")]
     RevokePermission(RolePermission),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RolePermission {
-    /// All keys with this prefix
+    /// Apply to all keys with this prefix
     #[arg(long)]
     pub(crate) prefix: bool,
-    /// All keys that are greater than or equal to the given one
+    /// Apply to all keys greater than or equal to the given key, in byte order
     #[arg(long)]
     pub(crate) from_key: bool,
     #[arg(hide = true)]
@@ -80,7 +80,7 @@ pub(crate) enum UserCommand {
     /// Shows the roles of a user
     #[command(override_usage = "get <user name> [options]")]
     Get(UserGet),
-    /// Gives a role to a user
+    /// Grants a role to a user
     #[command(override_usage = "grant-role <user name> <role name>")]
     GrantRole(Plain),
     /// Lists all users
@@ -88,20 +88,20 @@ pub(crate) enum UserCommand {
     /// Changes the password of a user
     #[command(override_usage = "passwd <user name> [options]")]
     Passwd(UserPasswd),
-    /// Takes a role from a user
+    /// Revokes a role from a user
     #[command(override_usage = "revoke-role <user name> <role name>")]
     RevokeRole(Plain),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct UserAdd {
-    /// Prompt for the password; otherwise read it from standard input
+    /// Prompt for the password; if false, read it from standard input
     #[arg(long, action = ArgAction::SetFalse)]
     pub(crate) interactive: bool,
     /// Password of the new user
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) new_user_password: String,
-    /// Add a user who has no password and is known by a certificate
+    /// Create the user without a password, for authentication by client certificate
     #[arg(long)]
     pub(crate) no_password: bool,
     #[arg(hide = true)]
@@ -119,7 +119,7 @@ pub(crate) struct UserGet {
 
 #[derive(Debug, Args)]
 pub(crate) struct UserPasswd {
-    /// Prompt for the password; otherwise read it from standard input
+    /// Prompt for the password; if false, read it from standard input
     #[arg(long, action = ArgAction::SetFalse)]
     pub(crate) interactive: bool,
     #[arg(hide = true)]

@@ -9,10 +9,10 @@ use ferrod_gotext::{Base, DurationError, GoDuration, NumberError, parse_int, par
 /// program has only those that it knows.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct GlobalFlags {
-    /// gRPC endpoints
+    /// Comma-separated gRPC endpoints to connect to
     #[arg(long, global = true, value_name = "strings", action = ArgAction::Append, default_value = "127.0.0.1:2379")]
     pub(crate) endpoints: Vec<String>,
-    /// Log debug messages of the client
+    /// Print the effective global flags to standard error
     #[arg(long, global = true)]
     pub(crate) debug: bool,
     /// Output format: fields, json, protobuf, simple or table
@@ -27,58 +27,58 @@ pub(crate) struct GlobalFlags {
     /// Print byte strings in hexadecimal
     #[arg(long, global = true)]
     pub(crate) hex: bool,
-    /// Time limit for connecting and for requesting a token
+    /// Timeout for connecting and authenticating (0 means no timeout)
     #[arg(long, global = true, value_name = "duration", default_value = "2s", value_parser = duration)]
     pub(crate) dial_timeout: Duration,
-    /// Time limit for commands that end by themselves
+    /// Timeout for a command, except for long-running ones such as watch and lock
     #[arg(long, global = true, value_name = "duration", default_value = "5s", value_parser = duration)]
     pub(crate) command_timeout: Duration,
-    /// Interval of keepalive pings
+    /// Interval between keepalive pings; values below 10s are raised to 10s, and 0 disables pings
     #[arg(long, global = true, value_name = "duration", default_value = "2s", value_parser = duration)]
     pub(crate) keepalive_time: Duration,
-    /// Time limit for the response to a keepalive ping
+    /// Timeout for the reply to a keepalive ping (0 means 20s)
     #[arg(long, global = true, value_name = "duration", default_value = "6s", value_parser = duration)]
     pub(crate) keepalive_timeout: Duration,
-    /// Largest message to send, 0 for 2 MiB
+    /// Maximum size of a request, in bytes (0 means 2 MiB)
     #[arg(long, global = true, value_name = "int", default_value = "0", value_parser = int64)]
     pub(crate) max_request_bytes: i64,
-    /// Largest message to receive, 0 for 2 GiB
+    /// Maximum size of a response, in bytes (0 means 2 GiB)
     #[arg(long, global = true, value_name = "int", default_value = "0", value_parser = int64)]
     pub(crate) max_recv_bytes: i64,
-    /// Connect without TLS
+    /// Connect without TLS, unless an https endpoint or another TLS flag calls for it
     #[arg(long, global = true, action = ArgAction::SetFalse)]
     pub(crate) insecure_transport: bool,
-    /// Accept SRV records of endpoints without TLS
+    /// Accept endpoints without TLS from DNS SRV records
     #[arg(long, global = true, action = ArgAction::SetFalse)]
     pub(crate) insecure_discovery: bool,
-    /// Do not check the server's certificate
+    /// Do not verify the server's certificate
     #[arg(long, global = true)]
     pub(crate) insecure_skip_tls_verify: bool,
-    /// Client certificate file
+    /// Path to the client certificate
     #[arg(long, global = true, value_name = "string", default_value = "")]
     pub(crate) cert: String,
-    /// Client key file
+    /// Path to the private key for --cert
     #[arg(long, global = true, value_name = "string", default_value = "")]
     pub(crate) key: String,
-    /// File with trusted CA certificates
+    /// Path to the CA certificates used to verify the server
     #[arg(long, global = true, value_name = "string", default_value = "")]
     pub(crate) cacert: String,
-    /// JSON web token to authenticate with
+    /// JSON Web Token (JWT) to authenticate with
     #[arg(long, global = true, value_name = "string", default_value = "")]
     pub(crate) auth_jwt_token: String,
-    /// username[:password]; prompts for the password if it is not given
+    /// User to authenticate as, as name or name:password; prompts for a missing password
     #[arg(long, global = true, value_name = "string", default_value = "")]
     pub(crate) user: String,
-    /// Password; --user then contains only the name
+    /// Password for --user, which is then read as a name only
     #[arg(long, global = true, value_name = "string", default_value = "")]
     pub(crate) password: String,
-    /// Domain whose SRV records name the endpoints
+    /// Domain whose DNS SRV records list the endpoints
     #[arg(long, short, global = true, value_name = "string", default_value = "")]
     pub(crate) discovery_srv: String,
-    /// Name of the service in these SRV records
+    /// Suffix of the SRV service name, to distinguish several clusters in one domain
     #[arg(long, global = true, value_name = "string", default_value = "")]
     pub(crate) discovery_srv_name: String,
-    /// How long to wait for the lock on the files, 0 for no limit
+    /// Timeout for locking the data directory (0 means no timeout)
     #[arg(
         long = "timeout",
         global = true,

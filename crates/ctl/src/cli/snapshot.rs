@@ -15,23 +15,23 @@ pub(crate) struct SnapshotGroup {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SnapshotCommand {
-    /// Makes a data directory from a snapshot, or from the data directory of a stopped member
+    /// Creates a new data directory from a snapshot or from a stopped member's data directory
     #[command(override_usage = "restore <filename> --data-dir {output dir} [options]")]
     Restore(SnapshotRestore),
-    /// Saves a backup of the member at the endpoint to a file
+    /// Saves a snapshot of one member's database to a file
     #[command(override_usage = "save <filename>")]
     Save(SnapshotSave),
-    /// Checks a snapshot and prints its hash, revision, number of keys, size and version
+    /// Verifies a snapshot and prints its hash, revision, key count, size and version
     #[command(override_usage = "status <filename>")]
     Status(Plain),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct SnapshotSave {
-    /// Save the stopped member with this data directory instead, which is not changed
+    /// Path to a stopped member's data directory to save instead of an endpoint; it is not modified
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) data_dir: String,
-    /// Directory of the stopped member's log, if it is not in the data directory
+    /// Path to the stopped member's write-ahead log directory, if it is outside the data directory
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) wal_dir: String,
     #[arg(hide = true)]
@@ -40,16 +40,16 @@ pub(crate) struct SnapshotSave {
 
 #[derive(Debug, Args)]
 pub(crate) struct SnapshotRestore {
-    /// Path to the output data directory
+    /// Path to the data directory to create
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) data_dir: String,
-    /// Path to the directory of the log, if it has its place outside of the data directory
+    /// Path to the write-ahead log directory to create, if it is to be outside the data directory
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) wal_dir: String,
-    /// Name of this member
+    /// Name of the restored member
     #[arg(long, value_name = "string", default_value = "default")]
     pub(crate) name: String,
-    /// All members of the new cluster
+    /// All members of the new cluster, as name=peer-url,name=peer-url
     #[arg(
         long,
         value_name = "string",
@@ -59,17 +59,18 @@ pub(crate) struct SnapshotRestore {
     /// Token of the new cluster, which distinguishes it from others with the same members
     #[arg(long, value_name = "string", default_value = "etcd-cluster")]
     pub(crate) initial_cluster_token: String,
-    /// Peer URLs of this member, separated by commas
+    /// Comma-separated peer URLs of the restored member
     #[arg(long, value_name = "string", default_value = "http://localhost:2380")]
     pub(crate) initial_advertise_peer_urls: String,
-    /// Accept a file without a checksum, such as a copy of etcd's database
+    /// Do not verify the snapshot's checksum; required for a file that has none, such as a copy of
+    /// etcd's database
     #[arg(long)]
     pub(crate) skip_hash_check: bool,
-    /// Has no effect, because the size of the map is not limited by it
+    /// Has no effect; accepted for compatibility with etcdutl
     #[arg(long = "initial-memory-map-size", value_name = "uint", default_value = "10737418240", value_parser = uint64)]
     pub(crate) _initial_memory_map_size: u64,
-    /// Raise the latest revision by this number, so that it is above all revisions that clients
-    /// have seen
+    /// Amount to add to the latest revision, so that it exceeds any revision that clients have
+    /// seen; requires --mark-compacted
     #[arg(long, value_name = "uint", default_value = "0", value_parser = uint64)]
     pub(crate) bump_revision: u64,
     /// Mark all revisions up to the latest one as compacted (required with --bump-revision, and
@@ -82,16 +83,17 @@ pub(crate) struct SnapshotRestore {
 
 #[derive(Debug, Args)]
 pub(crate) struct Migrate {
-    /// Data directory of the stopped etcd
+    /// Path to the data directory of the stopped etcd member
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) data_dir: String,
-    /// Directory of etcd's log, if it is not in the data directory
+    /// Path to etcd's write-ahead log directory, if it is outside the data directory
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) wal_dir: String,
-    /// Keep etcd's files, and change them for this version of etcd, such as 3.6
+    /// Keep etcd's format, and convert the data to the storage version of this etcd release, such
+    /// as 3.6
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) target_version: String,
-    /// Change only the version, if the files cannot be changed for it
+    /// With --target-version, set the storage version even if the data cannot be converted to it
     #[arg(long)]
     pub(crate) force: bool,
     #[arg(hide = true)]

@@ -63,8 +63,8 @@ pub(crate) fn tree(program: &'static str) -> clap::Command {
         .get_subcommands()
         .filter(|command| has_command(program, command.get_name()));
     let about = match program {
-        ETCDUTL => "Works on the files of a stopped member",
-        _ => "Talks to a ferrod or etcd cluster from the command line",
+        ETCDUTL => "Offline tools for the data files of a stopped member",
+        _ => "Command-line client for ferrod and etcd clusters",
     };
     let flags = all.get_arguments().filter(|flag| match flag.get_long() {
         Some("write-out") => true,
@@ -81,7 +81,7 @@ pub(crate) fn tree(program: &'static str) -> clap::Command {
             .mut_subcommand("defrag", offline_defrag)
             .mut_subcommand("migrate", |migrate| {
                 migrate
-                    .about("Changes the files of a stopped etcd for another version")
+                    .about("Converts a stopped etcd member's data to another storage version")
                     .override_usage("migrate --data-dir <dir> --target-version <version> [options]")
             })
             .mut_subcommand("snapshot", |group| {
@@ -128,6 +128,6 @@ fn has_command(program: &str, name: &str) -> bool {
 fn offline_defrag(both: clap::Command) -> clap::Command {
     let flags = both.get_arguments().filter(|arg| arg.is_hide_set());
     clap::Command::new("defrag")
-        .about("Defragments the storage of a stopped member")
+        .about("Defragments the database of a stopped member")
         .args(flags.map(|arg| arg.clone().hide(arg.is_positional())))
 }

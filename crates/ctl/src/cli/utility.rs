@@ -14,15 +14,15 @@ pub(crate) struct CheckGroup {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CheckCommand {
-    /// Measures the memory that the server needs for a number of keys
+    /// Writes test keys and measures how much memory the server uses for them
     Datascale(CheckDatascale),
-    /// Measures how fast the cluster writes for a minute
+    /// Measures write throughput and latency for 60 seconds
     Perf(CheckPerf),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckPerf {
-    /// Prefix of the keys that are written
+    /// Prefix for the test keys
     #[arg(long, value_name = "string", default_value = "/etcdctl-check-perf/")]
     pub(crate) prefix: String,
     #[command(flatten)]
@@ -31,7 +31,7 @@ pub(crate) struct CheckPerf {
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckDatascale {
-    /// Prefix of the keys that are written
+    /// Prefix for the test keys
     #[arg(
         long,
         value_name = "string",
@@ -44,13 +44,13 @@ pub(crate) struct CheckDatascale {
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckOptions {
-    /// Size of the test: s(small), m(medium), l(large) or xl(xLarge)
+    /// Workload size: s (small), m (medium), l (large) or xl (xLarge)
     #[arg(long, value_name = "string", default_value = "s")]
     pub(crate) load: String,
-    /// Compact the history afterwards
+    /// Compact the history of all keys after the test
     #[arg(long)]
     pub(crate) auto_compact: bool,
-    /// Defragment the storage afterwards
+    /// Defragment the database after the test
     #[arg(long)]
     pub(crate) auto_defrag: bool,
     #[arg(hide = true)]
@@ -59,7 +59,7 @@ pub(crate) struct CheckOptions {
 
 #[derive(Debug, Args)]
 pub(crate) struct Elect {
-    /// Show the leaders instead of taking part
+    /// Observe the election and print each leader instead of campaigning
     #[arg(long, short)]
     pub(crate) listen: bool,
     #[arg(hide = true)]
@@ -68,7 +68,7 @@ pub(crate) struct Elect {
 
 #[derive(Debug, Args)]
 pub(crate) struct LockOptions {
-    /// Seconds after which the lock is free if this process dies
+    /// Time after which the lock is released if this process dies, in seconds (0 means 60)
     #[arg(long, value_name = "int", default_value = "10", value_parser = int64)]
     pub(crate) ttl: i64,
     #[arg(hide = true)]
@@ -80,34 +80,36 @@ pub(crate) struct MakeMirror {
     /// Mirror only the keys with this prefix
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) prefix: String,
-    /// Mirror the changes from this revision on, without the keys that exist already
+    /// Mirror changes starting at this revision, and skip the initial copy (0 or 1 copies all
+    /// existing keys first)
     #[arg(long, value_name = "int", default_value = "0", value_parser = int64)]
     pub(crate) rev: i64,
-    /// Largest number of changes in a transaction at the destination
+    /// Maximum number of operations in a transaction at the destination
     #[arg(long, value_name = "uint", default_value = "128", value_parser = uint64)]
     pub(crate) max_txn_ops: u64,
-    /// Replace the prefix by this one at the destination
+    /// Prefix that replaces --prefix at the destination
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) dest_prefix: String,
-    /// Remove the prefix at the destination
+    /// Strip --prefix from the keys at the destination
     #[arg(long)]
     pub(crate) no_dest_prefix: bool,
-    /// Client certificate file for the destination
+    /// Path to the client certificate for the destination
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) dest_cert: String,
-    /// Client key file for the destination
+    /// Path to the private key for --dest-cert
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) dest_key: String,
-    /// File with trusted CA certificates for the destination
+    /// Path to the CA certificates used to verify the destination
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) dest_cacert: String,
-    /// Connect to the destination without TLS
+    /// Connect to the destination without TLS, unless an https endpoint or another TLS flag calls
+    /// for it
     #[arg(long, action = ArgAction::SetFalse)]
     pub(crate) dest_insecure_transport: bool,
-    /// username[:password] at the destination; prompts for the password if it is not given
+    /// User at the destination, as name or name:password; prompts for a missing password
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) dest_user: String,
-    /// Password at the destination; --dest-user then contains only the name
+    /// Password for --dest-user, which is then read as a name only
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) dest_password: String,
     #[arg(hide = true)]
