@@ -1,4 +1,4 @@
-# Number of members: 1, 3 or 5. Changing it later does not add members to the cluster; docs/packages.md says how to do that.
+# Number of members: 1, 3 or 5. Changing it later does not add members to the cluster; docs/clusters.md says how to do that.
 replicas: 3
 # "existing" while a member joins a cluster that runs already.
 initialClusterState: new

@@ -28,10 +28,13 @@ fail() {
   exit 1
 }
 
-# Prints the file of the one block that contains a text.
+# Prints the file of the one block that contains a text, or else of the one that is only this text.
 find_block() {
-  local found
+  local found file
   found=$(grep -rlF -- "$1" "$SCRATCH/blocks") || fail "no block contains: $1"
+  for file in $found; do
+    [[ $(<"$file") != "$1" ]] || found=$file
+  done
   [[ -f $found ]] || fail "several blocks contain: $1"
   touch "$SCRATCH/used/$(basename "$found")"
   echo "$found"
@@ -81,6 +84,80 @@ stop_all() {
   kill -TERM -1 2>/dev/null || true
   wait
   while kill -0 -1 2>/dev/null; do sleep 0.05; done
+}
+
+# machine N: continues on the machine 10.0.0.N. Each machine has its own home, /etc/default,
+# /etc/ferrod and /var/lib/ferrod, and its own service for `systemctl`. The shell is shared.
+machine() {
+  local folder
+  for folder in /etc/default /etc/ferrod /var/lib/ferrod; do
+    [[ -z ${MACHINE:-} ]] || umount "$folder"
+    mkdir -p "$folder" "$SCRATCH/machines/$1"{"$folder",/home}
+    mount --bind "$SCRATCH/machines/$1$folder" "$folder"
+  done
+  MACHINE=$SCRATCH/machines/$1
+  HOME=$MACHINE/home
+  cd "$HOME"
+}
+
+# Stands in for systemd with deploy/ferrod.service: `enable --now`, `start`, `restart`, `stop` and
+# `disable --now`, with or without `--no-block`. The service runs /usr/local/bin/ferrod if that
+# exists. Its log and its process id are in $MACHINE/journal and $MACHINE/pid.
+systemctl() {
+  local service=${MACHINE:-$SCRATCH}
+  case ${*/--no-block/} in
+    'stop ferrod' | 'disable --now ferrod') stop_service "$service" ;;
+    'restart '*ferrod) stop_service "$service" && start_service "$service" "$@" ;;
+    'start '*ferrod | 'enable --now '*ferrod) start_service "$service" "$@" ;;
+    *) fail "the stand-in for systemctl does not know: $*" ;;
+  esac
+}
+
+stop_service() {
+  local pid
+  [[ -e $1/pid ]] || return 0
+  pid=$(<"$1/pid")
+  rm "$1/pid"
+  kill "$pid" 2>/dev/null || true
+  await test ! -e "/proc/$pid"
+}
+
+# The member gets a mount namespace of its own, so it keeps the files of its machine.
+start_service() {
+  [[ ! -e $1/pid ]] || return 0
+  unshare --mount python3 -I - "$@" <<'PYTHON' || fail "the service does not start: $(tail "$1/journal")"
+import os, shutil, socket, subprocess, sys, time
+
+service, waits = sys.argv[1], "--no-block" not in sys.argv
+settings = {
+    "PATH": os.environ["PATH"],
+    "ETCD_DATA_DIR": "/var/lib/ferrod",
+    # All addresses are local here. A member must still call from the one in its certificate.
+    "ETCD_FEATURE_GATES": "SetMemberLocalAddr=true",
+    # The leader must survive a busy test machine.
+    "ETCD_ELECTION_TIMEOUT": "3000",
+}
+if os.path.exists("/etc/default/ferrod"):
+    lines = open("/etc/default/ferrod").read().splitlines()
+    settings.update(line.split("=", 1) for line in lines if line and line[0] != "#")
+notices = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+if waits:
+    settings["NOTIFY_SOCKET"] = f"{service}/notify.{os.getpid()}"
+    notices.bind(settings["NOTIFY_SOCKET"])
+program = shutil.which("/usr/local/bin/ferrod") or "ferrod"
+journal = open(f"{service}/journal", "a")
+member = subprocess.Popen(program, env=settings, cwd="/", stdout=journal, stderr=journal)
+with open(f"{service}/pid", "w") as file:
+    print(member.pid, file=file)
+notices.settimeout(0.1)
+deadline = time.monotonic() + 60
+while waits:
+    try:
+        waits = b"READY=1" not in notices.recv(4096)
+    except socket.timeout:
+        if member.poll() is not None or time.monotonic() > deadline:
+            sys.exit(1)
+PYTHON
 }
 
 finish() {

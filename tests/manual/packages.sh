@@ -1,0 +1,7 @@
+#!/usr/bin/env bash
+# Building packages takes minutes, so other suites run the command of this page.
+
+# shellcheck source=tests/manual/lib.sh
+source "$(dirname "$0")/lib.sh"
+
+elsewhere 'cargo xtask package' 'the gate and the nightly run build the packages'
