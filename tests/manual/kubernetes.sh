@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# Accounts for the blocks of the page. They need kubeadm and a control plane, so another suite runs them.
+
+# shellcheck source=tests/manual/lib.sh
+source "$(dirname "$0")/lib.sh"
+
+suite='cargo xtask users kubernetes'
+elsewhere 'cat > members.yaml' "$suite"
+elsewhere 'cat > /etc/default/ferrod' "$suite"
+elsewhere 'kubeadm certs renew' 'the page says that it is not tested'
+elsewhere 'kube-apiserver.yaml /etc/kubernetes/manifests/etcd.yaml' "$suite"
+elsewhere 'ferroctl migrate' "$suite"
+elsewhere 'kube-apiserver.yaml /etc/kubernetes/stopped/' "$suite"
+elsewhere 'downgrade enable' "$suite"
+elsewhere 'mv /etc/kubernetes/manifests/etcd.yaml' "$suite"
+elsewhere 'etcdutl snapshot restore' "$suite"
