@@ -10,10 +10,10 @@ COPY . .
 RUN rm rust-toolchain.toml \
  && target="$(uname -m)-unknown-linux-musl" \
  && rustup target add "$target" \
- && cargo build --profile dist --locked --target "$target" -p ferrod -p ferroctl \
+ && cargo build --release --locked --target "$target" -p ferrod -p ferroctl \
  && mkdir -p /image/usr/local/bin /data \
  && cd /image/usr/local/bin \
- && cp "/src/target/$target/dist/ferrod" "/src/target/$target/dist/ferroctl" . \
+ && cp "/src/target/$target/release/ferrod" "/src/target/$target/release/ferroctl" . \
  && strip ferrod ferroctl \
  && ln -s ferrod etcd && ln -s ferroctl etcdctl && ln -s ferroctl etcdutl
 

@@ -11,19 +11,8 @@ use crate::shell;
 
 /// Passes `args` on to the benchmark.
 pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
-    // Separate builds: in a common one, cargo would also enable failpoints in the server, because
-    // the tests need them.
-    for program in [
-        ["--package=ferrod", "--bin=ferrod"],
-        ["--package=ferroctl", "--bin=ferroctl"],
-        ["--package=ferrod-bench", "--bin=bench"],
-    ] {
-        let mut build = shell::cargo(root);
-        shell::run(
-            build
-                .args(["build", "--profile=dist", "--quiet"])
-                .args(program),
-        )?;
+    for package in ["ferrod", "ferroctl", "ferrod-bench"] {
+        shell::run(&mut build(root, package))?;
     }
     let needs_etcd = !args
         .iter()
@@ -31,7 +20,7 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
     if needs_etcd {
         install::ensure(root, Tool::Etcd)?;
     }
-    let programs = shell::target(root).join("dist");
+    let programs = shell::target(root).join("release");
     let given = |variable, program| {
         let path = std::env::var_os(variable);
         (variable, path.unwrap_or(programs.join(program).into()))
@@ -40,4 +29,12 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
         given("FERROD_BIN", "ferrod"),
         given("FERROCTL_BIN", "ferroctl"),
     ]))
+}
+
+/// Builds the program of a package as `cargo run --release` does. In a build of several packages,
+/// each would get the features that the others need.
+pub(crate) fn build(root: &Path, package: &str) -> Command {
+    let mut build = shell::cargo(root);
+    build.args(["build", "--release", "--package", package]);
+    build
 }

@@ -21,7 +21,6 @@ mod package;
 mod released;
 mod shell;
 mod sim;
-mod sizes;
 mod suites;
 mod tidy;
 mod users;
@@ -137,8 +136,6 @@ enum Command {
         /// The software, such as `kubernetes`; all if none is given
         names: Vec<String>,
     },
-    /// Prints the sizes of the optimised programs
-    Sizes,
     /// Builds packages for users in `target/packages`, and checks them
     Package {
         /// What to build
@@ -212,7 +209,6 @@ fn run(command: Command) -> Result<()> {
         Command::Bench { args } => bench::run(root, &args),
         Command::Sim { args } => sim::run(root, &args),
         Command::Users { names } => users::run(root, &names),
-        Command::Sizes => sizes::run(root),
         Command::Package { kinds, programs } => package::run(root, &kinds, programs.as_deref()),
         Command::Cluster { action } => cluster::run(root, action),
         Command::Install { names } => install::run(root, &names),

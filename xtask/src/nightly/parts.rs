@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use crate::deps::UNPUBLISHED;
 use crate::suites::{Suite, xtask};
-use crate::{e2e, fuzz, shell, sizes, users};
+use crate::{bench, e2e, fuzz, shell, users};
 
 /// Seeds of simulated clusters. Each runs twice, and a run takes 0.3 to 0.5 s of one core.
 const SEEDS: usize = 10_000;
@@ -118,7 +118,8 @@ impl Part {
     fn on_programs(root: &Path, name: &str, suites: Vec<Suite>) -> Part {
         let commands = vec![
             e2e::build(root),
-            sizes::build(root),
+            bench::build(root, "ferrod"),
+            bench::build(root, "ferroctl"),
             xtask(root, &["install"]),
         ];
         let prepare = Suite {
@@ -156,8 +157,8 @@ fn builds(root: &Path) -> Vec<Part> {
     package.args(UNPUBLISHED.map(|name| format!("--exclude={name}")));
     let build = vec![
         Suite::new("compile", e2e::build(root)),
-        Suite::new("compile for users", sizes::build(root)),
-        task("sizes", &["sizes"]),
+        Suite::new("compile ferrod", bench::build(root, "ferrod")),
+        Suite::new("compile ferroctl", bench::build(root, "ferroctl")),
     ];
     let crates = vec![
         task("advisories", &["advisories"]),
@@ -243,7 +244,7 @@ fn end_to_end(root: &Path, (name, args): &EndToEnd) -> Suite {
 
 /// Lets a suite test the programs for users.
 fn with_programs(root: &Path, mut suite: Command) -> Command {
-    let folder = shell::target(root).join("dist");
+    let folder = shell::target(root).join("release");
     suite
         .env("FERROD_BIN", folder.join("ferrod"))
         .env("FERROCTL_BIN", folder.join("ferroctl"));

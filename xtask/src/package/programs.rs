@@ -56,12 +56,12 @@ fn build(root: &Path) -> Result<PathBuf> {
     }
     let target = format!("{}-unknown-linux-musl", std::env::consts::ARCH);
     let mut cargo = shell::cargo(root);
-    cargo.args(["build", "--locked", "--profile=dist"]);
+    cargo.args(["build", "--locked", "--release"]);
     cargo.arg(format!("--target={target}"));
     shell::run(cargo.args(["--package=ferrod", "--package=ferroctl"])).with_context(|| {
         format!("static programs need `rustup target add {target}`, and musl-gcc from the package musl-tools")
     })?;
-    Ok(shell::target(root).join(target).join("dist"))
+    Ok(shell::target(root).join(target).join("release"))
 }
 
 /// A program that needs libraries names near its beginning what loads them, such as
