@@ -7,7 +7,7 @@ source "$(dirname "$0")/lib.sh"
 export ETCDCTL_COMMAND_TIMEOUT=60s ETCDCTL_DIAL_TIMEOUT=60s
 
 elsewhere 'cargo install' 'cargo xtask nightly install'
-elsewhere 'apt install' 'cargo xtask nightly install'
+elsewhere 'apt install' 'cargo xtask nightly packages'
 elsewhere 'docker load' 'the page says that it was never run'
 elsewhere 'helm install' 'the page says that it was never run as printed'
 elsewhere 'kubectl apply' 'the page says that it was never run as printed'

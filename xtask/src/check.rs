@@ -5,6 +5,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
+use crate::install::{self, Tool};
 use crate::metadata::Metadata;
 use crate::{deps, shell, tidy};
 
@@ -25,14 +26,25 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     shell::run(test.args(changed.iter().map(|name| format!("--package={name}"))))
 }
 
-/// Checks that need no compiler: format, dependencies between crates, leftovers.
+/// Checks that need no compiler: format, dependencies between crates, shell scripts,
+/// leftovers.
 ///
 /// # Errors
 /// The first error.
 pub(crate) fn rules(root: &Path) -> Result<()> {
     shell::run(shell::cargo(root).args(["fmt", "--all", "--check"]))?;
     deps::run(root, deps::Alone::Nothing)?;
+    shellcheck(root)?;
     tidy::run(root)
+}
+
+fn shellcheck(root: &Path) -> Result<()> {
+    let mut check = Command::new(install::program(root, Tool::Shellcheck, "shellcheck")?);
+    check.current_dir(root).arg("--external-sources");
+    for script in std::fs::read_dir(root.join("tests/manual"))? {
+        check.arg(script?.path());
+    }
+    shell::wait(&mut check)
 }
 
 /// Clippy for the whole workspace.

@@ -93,6 +93,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             ),
             e2e("beside etcd", &["beside-etcd"]),
             e2e("dashboard", &["dashboard"]),
+            e2e("manual", &["manual"]),
         ],
     ]);
     if let Some(cache) = &cache {

@@ -1,12 +1,15 @@
-//! `cargo xtask deps`: checks the dependencies between crates, and the licences and versions of
-//! third-party ones.
+//! `cargo xtask deps`: checks the dependencies between crates and between their top modules, the
+//! sizes of the crates, and the licences and versions of third-party ones.
 
 mod arrows;
 mod deny;
+mod modules;
+mod sources;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 
 use crate::metadata::{Metadata, Package};
 use crate::shell;
@@ -15,6 +18,14 @@ pub(crate) use deny::advisories;
 
 /// Crates that are useful without the server.
 const LIBRARIES: [&str; 6] = ["client", "lease", "mvcc", "node", "wal", "watch"];
+
+/// Limit of one crate's share of all production lines.
+const SHARE_PERCENT_MAX: usize = 12;
+
+/// The crates that only the feature `offline` of `ctl` may need.
+const STORAGE: [&str; 9] = [
+    "bolt", "datadir", "migrate", "mvcc", "raftlog", "recovery", "snapshot", "store", "wal",
+];
 
 /// The crates that are compiled on their own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,12 +43,13 @@ pub(crate) fn run(root: &Path, alone: Alone) -> Result<()> {
     let metadata = Metadata::read(root)?;
     let mut faults = arrows::faults(&metadata);
     faults.extend(ferroctl_faults(root)?);
+    faults.extend(structure_faults(&metadata)?);
     for fault in &faults {
         eprintln!("deps: {fault}");
     }
     ensure!(
         faults.is_empty(),
-        "{} faults in the manifests",
+        "{} faults in the dependencies",
         faults.len()
     );
     deny::check(root)?;
@@ -52,28 +64,72 @@ pub(crate) fn run(root: &Path, alone: Alone) -> Result<()> {
         .try_for_each(|package| build_alone(root, package))
 }
 
-/// ferroctl must build quickly and anywhere, so without raft-rs, whose build needs protoc.
+/// Circles of modules in any package, and crates that are too large.
+fn structure_faults(metadata: &Metadata) -> Result<Vec<String>> {
+    let (mut faults, mut sizes) = (Vec::new(), Vec::new());
+    for package in metadata.members() {
+        let name = package.short_name();
+        let files = sources::read(&Path::new(&package.manifest_path).with_file_name("src"))?;
+        for circle in modules::circles(&files).with_context(|| name.to_owned())? {
+            faults.push(format!(
+                "{name} has a circle of modules: {}",
+                circle.join(", ")
+            ));
+        }
+        if !UNPUBLISHED.contains(&package.name.as_str()) {
+            sizes.push((files.iter().map(|file| file.production_lines()).sum(), name));
+        }
+    }
+    let total: usize = sizes.iter().map(|(lines, _)| lines).sum();
+    if let Some((lines, name)) = sizes.iter().max() {
+        println!("deps: the largest crate is {name}, with {lines} of {total} production lines");
+    }
+    faults.extend(too_large(&sizes));
+    Ok(faults)
+}
+
+fn too_large(sizes: &[(usize, &str)]) -> Vec<String> {
+    let total: usize = sizes.iter().map(|(lines, _)| lines).sum();
+    let large = sizes
+        .iter()
+        .filter(|(lines, _)| lines * 100 > total * SHARE_PERCENT_MAX);
+    let fault = |(_, name): &(usize, &str)| {
+        format!("{name} has more than {SHARE_PERCENT_MAX} % of the production lines")
+    };
+    large.map(fault).collect()
+}
+
+/// ferroctl must build quickly and anywhere, so without raft-rs, whose build needs protoc. Without
+/// its commands on files, it needs no storage crate either.
 fn ferroctl_faults(root: &Path) -> Result<Vec<String>> {
+    let whole = all_dependencies(root, &["--package=ferroctl"])?;
+    let online = all_dependencies(root, &["--package=ferrod-ctl", "--no-default-features"])?;
+    let raft = ["raft", "protobuf", "protobuf-build"]
+        .into_iter()
+        .filter(|name| whole.contains(*name));
+    let storage = STORAGE
+        .iter()
+        .filter(|name| online.contains(&format!("ferrod-{name}")));
+    let raft = raft.map(|name| format!("ferroctl may not depend on {name}, not even indirectly"));
+    let storage =
+        storage.map(|name| format!("without its feature offline, ctl may not depend on {name}"));
+    Ok(raft.chain(storage).collect())
+}
+
+/// The names of all packages that a build with these arguments compiles.
+fn all_dependencies(root: &Path, args: &[&str]) -> Result<BTreeSet<String>> {
     let mut tree = shell::cargo(root);
     tree.args([
         "tree",
-        "--package=ferroctl",
         "--edges=normal,build",
         "--prefix=none",
         "--format={p}",
     ]);
-    let tree = shell::output(&mut tree)?;
-    let packages = tree
+    let tree = shell::output(tree.args(args))?;
+    let names = tree
         .lines()
         .filter_map(|line| line.split_whitespace().next());
-    let unwanted = packages.filter(|name| ["raft", "protobuf", "protobuf-build"].contains(name));
-    let mut unwanted: Vec<&str> = unwanted.collect();
-    unwanted.sort_unstable();
-    unwanted.dedup();
-    Ok(unwanted
-        .iter()
-        .map(|name| format!("ferroctl may not depend on {name}, not even indirectly"))
-        .collect())
+    Ok(names.map(str::to_owned).collect())
 }
 
 /// Compiles a crate with default features, and with none.
@@ -86,4 +142,21 @@ fn build_alone(root: &Path, package: &Package) -> Result<()> {
         shell::run(&mut check)?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_crate_may_have_twelve_percent() {
+        let mut sizes = vec![(12, "a")];
+        sizes.extend([(11, "other"); 8]);
+        assert!(too_large(&sizes).is_empty());
+        sizes[0].0 += 1;
+        assert_eq!(
+            too_large(&sizes),
+            ["a has more than 12 % of the production lines"]
+        );
+    }
 }

@@ -51,6 +51,8 @@ pub(crate) enum Tool {
     Browser,
     /// cargo-deny, which checks licences and advisories
     Deny,
+    /// ShellCheck, the linter of shell scripts
+    Shellcheck,
     /// Kubernetes: the API server, its controllers and the scheduler
     Kubernetes,
     /// Simulated nodes for Kubernetes
@@ -150,6 +152,9 @@ pub(crate) fn ensure(root: &Path, tool: Tool) -> Result<()> {
         Tool::Deny => once(&folder, python::DENY, |folder| {
             python::install(folder, python::DENY)
         }),
+        Tool::Shellcheck => once(&folder, python::SHELLCHECK, |folder| {
+            python::install(folder, python::SHELLCHECK)
+        }),
         Tool::Node => once(&folder, node::PACKAGES, node::install),
         Tool::Browser => once(&folder, browser::PACKAGES, browser::install),
         Tool::EtcdClient => once(&folder, etcd_client::VERSION, |folder| {
@@ -238,6 +243,7 @@ pub(crate) fn folder(root: &Path, tool: Tool) -> PathBuf {
         Tool::EtcdClient => "etcd-client",
         Tool::Browser => "browser",
         Tool::Deny => "deny",
+        Tool::Shellcheck => "shellcheck",
         Tool::Kubernetes => "kubernetes",
         Tool::Kwok => "kwok",
         Tool::Rook => "rook",

@@ -4,6 +4,7 @@
 //! That tool would compile each crate on its own, twice, with all its dependencies. So rustdoc
 //! describes each workspace at once here, and the tool only compares the descriptions.
 
+mod moved;
 mod report;
 
 use std::collections::BTreeSet;
@@ -41,11 +42,11 @@ pub(crate) fn run(root: &Path, commit: &str, names: &[String]) -> Result<()> {
     };
     // Cargo would take the crates of one workspace for those of the other in a shared folder.
     let old = describe(&source, &folder.join(commit), names)?;
-    let new = describe(root, &folder.join("current"), names)?;
+    // An item may have moved to any crate.
+    let new = describe(root, &folder.join("current"), &libraries(root)?)?;
     let mut breaks = BTreeSet::new();
     for name in names {
-        let file = format!("ferrod_{name}.json");
-        let found = compare(&program, &old.join(&file), &new.join(&file));
+        let found = compare_crate(&program, &old, &new, name);
         let found = found.with_context(|| format!("compare {name}"))?;
         println!("interfaces: {name}: {} breaks", found.len());
         breaks.extend(found.iter().map(|found| format!("{name}: {found}")));
@@ -96,6 +97,33 @@ fn describe(workspace: &Path, target: &Path, names: &[String]) -> Result<PathBuf
             .env("RUSTDOCFLAGS", RUSTDOC_FLAGS),
     )?;
     Ok(target.join("doc"))
+}
+
+/// Compares a crate in two folders of descriptions.
+fn compare_crate(program: &Path, old: &Path, new: &Path, name: &str) -> Result<Vec<String>> {
+    let file = |name: &str| format!("ferrod_{name}.json");
+    let (old, current) = (old.join(file(name)), new.join(file(name)));
+    let mut breaks = compare(program, &old, &current)?;
+    let description = serde_json::from_slice(&std::fs::read(&current)?)?;
+    for (home, names) in moved::exported(&description) {
+        let has_moved =
+            |found: &String| moved::missing_name(found).is_some_and(|name| names.contains(name));
+        if !breaks.iter().any(has_moved) {
+            continue;
+        }
+        breaks.retain(|found| !has_moved(found));
+        let renamed = new.join(format!("{home}-as-{name}.json"));
+        let text = std::fs::read_to_string(new.join(file(&home)))?;
+        std::fs::write(
+            &renamed,
+            text.replace(&format!("\"ferrod_{home}\""), &format!("\"ferrod_{name}\"")),
+        )?;
+        let at_home = compare(program, &old, &renamed)?.into_iter();
+        breaks.extend(
+            at_home.filter(|found| moved::missing_name(found).is_none() || has_moved(found)),
+        );
+    }
+    Ok(breaks)
 }
 
 fn compare(program: &Path, old: &Path, new: &Path) -> Result<Vec<String>> {

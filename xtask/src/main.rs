@@ -9,10 +9,13 @@ mod codegen;
 mod deps;
 mod dockerfile;
 mod e2e;
+mod first_put;
 mod fuzz;
 mod guarantees;
 mod install;
+mod installation;
 mod interfaces;
+mod links;
 mod metadata;
 mod names;
 mod nightly;
@@ -57,7 +60,7 @@ enum Command {
     Rules,
     /// Generates Rust code from `proto/`
     Codegen,
-    /// Checks dependencies between crates, licences and duplicate versions
+    /// Checks dependencies between crates and modules, sizes of crates, licences and duplicate versions
     Deps {
         /// Also compile the crates that are useful without the server, each on its own
         #[arg(long)]
@@ -145,6 +148,11 @@ enum Command {
         #[arg(long)]
         programs: Option<std::path::PathBuf>,
     },
+    /// Uses the last commit by its git URL, as a stranger would
+    Installation {
+        /// What to try
+        way: installation::Way,
+    },
     /// Starts or stops a cluster of three members on this machine
     Cluster {
         /// What to do
@@ -210,6 +218,7 @@ fn run(command: Command) -> Result<()> {
         Command::Sim { args } => sim::run(root, &args),
         Command::Users { names } => users::run(root, &names),
         Command::Package { kinds, programs } => package::run(root, &kinds, programs.as_deref()),
+        Command::Installation { way } => installation::run(root, way),
         Command::Cluster { action } => cluster::run(root, action),
         Command::Install { names } => install::run(root, &names),
     }

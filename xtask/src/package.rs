@@ -5,15 +5,11 @@
 //! architecture, in an empty container too.
 
 mod chart;
-mod completions;
 mod deb;
-mod help;
 mod image;
 mod licences;
-mod manual;
 mod monitoring;
 mod programs;
-mod tree;
 
 use std::path::{Path, PathBuf};
 

@@ -1,12 +1,13 @@
 //! `cargo xtask tidy`: checks that clippy does not have. Leftovers, missing module docs,
-//! undocumented guarantees, and names with two meanings are errors. Long files and functions are
-//! only reported, because some are justified.
+//! undocumented guarantees, broken links, and names with two meanings are errors. Long files and
+//! functions are only reported, because some are justified.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
 
 use crate::guarantees::{self, Citations};
+use crate::links;
 use crate::names::{self, TypeNames};
 
 /// Longer files are reported.
@@ -61,6 +62,10 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     }
     for fault in guarantees::faults(root, &citations)? {
         eprintln!("tidy: {}: {fault}", guarantees::PAGE);
+        faults += 1;
+    }
+    for fault in links::faults(root)? {
+        eprintln!("tidy: {fault}");
         faults += 1;
     }
     for page in PAGES {

@@ -1,4 +1,6 @@
 //! JSON web tokens: signed texts that name a user. No member has to remember them.
+//!
+//! This is our own code because etcd accepts ES512, which the crate `jsonwebtoken` lacks.
 
 mod algorithm;
 mod keys;

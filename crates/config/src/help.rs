@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use crate::flags::{FLAGS, Field, FlagGroup};
+use crate::flags::{FLAGS, Field, FileKey, FlagGroup};
 use crate::options::Options;
 
 /// The usage, printed to standard error for `--help` and after an error in the flags.
@@ -45,23 +45,66 @@ const GROUPS: [(FlagGroup, &str); 10] = [
     (FlagGroup::Unsafe, "Unsafe feature"),
 ];
 
-/// The list of all flags with their defaults, grouped as in etcd.
-pub(crate) fn flags_text() -> String {
+/// A flag of the server, as the help text, the man page and the manual describe it.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct FlagDescription {
+    /// The title of its group.
+    pub group: &'static str,
+    /// The name without dashes.
+    pub name: &'static str,
+    /// The environment variable that sets it.
+    pub variable: String,
+    /// Its path of keys in the configuration file; empty if it cannot be set there.
+    pub file_key: Vec<&'static str>,
+    /// The value if it is not given.
+    pub default: String,
+    /// Whether it needs no value.
+    pub is_switch: bool,
+    /// What it does, in one or more lines.
+    pub help: &'static str,
+    is_number: bool,
+}
+
+/// The flags that are not hidden, grouped as in etcd.
+#[must_use]
+pub fn describe_flags() -> Vec<FlagDescription> {
     let mut defaults = Options::default();
-    let mut text = String::new();
+    let mut described = Vec::new();
     for (group, title) in GROUPS {
-        writeln!(text, "\n{title}:").expect("a String takes any text");
-        for flag in FLAGS.iter().filter(|flag| flag.group == group) {
-            let default = match flag.name {
+        let flags = FLAGS.iter().filter(|flag| flag.group == group);
+        described.extend(flags.map(|flag| FlagDescription {
+            group: title,
+            name: flag.name,
+            variable: flag.env_name(),
+            file_key: match flag.file_key {
+                FileKey::SameName => vec![flag.name],
+                FileKey::Path(path) => path.to_vec(),
+                FileKey::None => Vec::new(),
+            },
+            default: match flag.name {
                 "data-dir" => "${name}.etcd".to_owned(),
                 _ => flag.field.show(&mut defaults),
-            };
-            let is_number = matches!(
+            },
+            is_switch: flag.field.is_bool(),
+            help: flag.help,
+            is_number: matches!(
                 flag.field,
                 Field::Unsigned(_) | Field::Unsigned32(_) | Field::Signed(_)
-            );
-            let quote = if is_number { "" } else { "'" };
-            writeln!(text, "  --{} {quote}{default}{quote}", flag.name)
+            ),
+        }));
+    }
+    described
+}
+
+/// The list of all flags with their defaults.
+pub(crate) fn flags_text() -> String {
+    let mut text = String::new();
+    for group in describe_flags().chunk_by(|one, next| one.group == next.group) {
+        writeln!(text, "\n{}:", group[0].group).expect("a String takes any text");
+        for flag in group {
+            let quote = if flag.is_number { "" } else { "'" };
+            writeln!(text, "  --{} {quote}{}{quote}", flag.name, flag.default)
                 .expect("a String takes any text");
             for line in flag.help.lines() {
                 writeln!(text, "    {line}").expect("a String takes any text");

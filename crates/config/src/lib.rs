@@ -70,6 +70,7 @@ pub use discovery::DiscoveryService;
 pub use distributed_tracing::DistributedTracing;
 pub use flag_words::{FlagKind, FlagWord, FlagWordError, FlagWords};
 pub use gates::{FeatureGates, Gate, Stage};
+pub use help::{FlagDescription, describe_flags};
 pub use secrets::without_passwords;
 pub use security::{Certificates, Security, TlsVersion};
 pub use start_error::StartError;

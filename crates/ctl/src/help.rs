@@ -2,7 +2,8 @@
 
 use clap::{Arg, ArgAction, Command};
 
-use crate::cli::GROUPS;
+use crate::cli::{self, GROUPS};
+use crate::names::FERROCTL;
 use crate::syntax::CommandPath;
 
 const HINT: &str = "list of global command-line options (applies to all commands).";
@@ -64,6 +65,52 @@ pub(crate) fn usage_without_hint(path: &CommandPath<'_>) -> String {
 pub(crate) fn options(root: &Command) -> String {
     let flags = flag_list(root.get_arguments().filter(|arg| arg.is_global_set()));
     format!("The following options can be passed to any command:\n\n{flags}")
+}
+
+/// The commands and flags of ferroctl as its help texts show them, for the man pages and the manual.
+/// Hidden, because its type is that of whichever version of clap this crate uses.
+#[doc(hidden)]
+#[must_use]
+pub fn describe_commands() -> Command {
+    let tree = cli::tree(FERROCTL);
+    let global = tree
+        .get_arguments()
+        .filter(|arg| arg.is_global_set() && !arg.is_hide_set());
+    describe(&CommandPath::root(&tree)).args(describe_flags(global))
+}
+
+fn describe(path: &CommandPath<'_>) -> Command {
+    let command = path.command();
+    let mut below: Vec<&Command> = command
+        .get_subcommands()
+        .filter(|one| !one.is_hide_set())
+        .collect();
+    below.sort_unstable_by_key(|one| one.get_name());
+    Command::new(command.get_name().to_owned())
+        .about(command.get_about().cloned().unwrap_or_default())
+        .override_usage(usage_line(path))
+        .disable_help_subcommand(true)
+        .args(describe_flags(own_flags(command)))
+        .subcommands(below.into_iter().map(|one| describe(&path.join(one))))
+}
+
+fn describe_flags<'a>(flags: impl Iterator<Item = &'a Arg>) -> Vec<Arg> {
+    // clap adds this flag by itself.
+    let mut flags: Vec<&Arg> = flags.filter(|arg| arg.get_long() != Some("help")).collect();
+    flags.sort_unstable_by_key(|arg| arg.get_long());
+    let describe = |arg: &Arg| {
+        let name = arg.get_long().unwrap_or_default().to_owned();
+        let about = arg.get_help().map(ToString::to_string).unwrap_or_default();
+        let flag = Arg::new(name.clone())
+            .long(name)
+            .short(arg.get_short())
+            .help(about + &default(arg));
+        match kind(arg) {
+            Some(kind) => flag.action(ArgAction::Set).value_name(kind.to_owned()),
+            None => flag.action(ArgAction::SetTrue),
+        }
+    };
+    flags.into_iter().map(describe).collect()
 }
 
 fn usage_line(path: &CommandPath<'_>) -> String {

@@ -45,5 +45,7 @@ mod print;
 
 pub use environment::Environment;
 pub use error::{CLOSED_PIPE, Error};
+#[doc(hidden)]
+pub use help::describe_commands;
 pub use program::run;
 pub use terminal::Terminal;

@@ -1,4 +1,6 @@
 //! Rotation of log files: a full file is renamed, and old files are compressed or deleted.
+//!
+//! This is our own code because it must follow etcd's settings, and its names of old files.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};

@@ -33,7 +33,7 @@ impl Program {
 /// # Errors
 /// The message for the user, which may be the help that was asked for.
 pub(crate) fn parse(args: Vec<OsString>) -> Result<Program, clap::Error> {
-    let tree = with_values(CommandLine::command());
+    let tree = with_values(tree());
     let words = spelling::normalize(&tree, args)?;
     let matches = tree.try_get_matches_from(words)?;
     let line = CommandLine::from_arg_matches(&matches)?;
@@ -41,6 +41,11 @@ pub(crate) fn parse(args: Vec<OsString>) -> Result<Program, clap::Error> {
         ProgramCommand::Gateway(GatewayCommand::Start(flags)) => Program::Gateway(flags),
         ProgramCommand::GrpcProxy(GrpcProxyCommand::Start(flags)) => Program::GrpcProxy(flags),
     })
+}
+
+/// The commands with their flags.
+pub(crate) fn tree() -> Command {
+    CommandLine::command()
 }
 
 /// Lets switches have a value, as Go's flags do: `--auto-tls=false`.

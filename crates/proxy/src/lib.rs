@@ -52,6 +52,14 @@ pub fn run(args: impl IntoIterator<Item = OsString>) -> Option<ExitCode> {
     })
 }
 
+/// The commands and flags of both programs, for the man pages and the manual. Hidden, because its type
+/// is that of whichever version of clap this crate uses.
+#[doc(hidden)]
+#[must_use]
+pub fn describe_commands() -> clap::Command {
+    flags::tree()
+}
+
 fn run_program(program: &Program) -> ExitCode {
     let log = match start_log(program.is_verbose()) {
         Ok(log) => log,

@@ -45,9 +45,10 @@ pub struct Options {
     /// Factor on the numbers of keys
     #[arg(long, default_value_t = 1.0)]
     scale: f64,
-    /// Members of the cluster, on loopback; with more than one, the scenarios of a cluster
-    #[arg(long, default_value_t = 1)]
-    members: usize,
+    /// Members of the cluster, on loopback; with more than one, the scenarios of a cluster. `1,3`
+    /// runs both
+    #[arg(long, default_value = "1", value_delimiter = ',')]
+    members: Vec<usize>,
     /// How often a leader is killed, and how often it is moved
     #[arg(long, default_value_t = 20)]
     repeats: u32,
@@ -57,7 +58,7 @@ pub struct Options {
     /// Also writes the numbers as JSON
     #[arg(long)]
     json: Option<PathBuf>,
-    /// Also writes the table as Markdown, in place of the last one about so many members
+    /// Also writes the results into this page, in place of its last run
     #[arg(long)]
     write: Option<PathBuf>,
     /// Lists the scenarios and ends
@@ -70,18 +71,20 @@ pub struct Options {
 /// # Errors
 /// When a server does not start, refuses the work or ends.
 pub fn run(options: &Options) -> Result<()> {
-    let all = if options.members > 1 { CLUSTER } else { ALL };
+    let all = |members| if members > 1 { CLUSTER } else { ALL };
     if options.list {
-        for scenario in all {
+        for scenario in options.members.iter().flat_map(|members| all(*members)) {
             println!("{:<18} {}", scenario.name, scenario.work);
         }
         return Ok(());
     }
-    let chosen = choose(all, &options.only);
-    ensure!(
-        !chosen.is_empty(),
-        "no scenario is called like that; see --list"
-    );
+    let chosen = options
+        .members
+        .iter()
+        .map(|members| (*members.max(&1), choose(all(*members), &options.only)));
+    let chosen: Vec<_> = chosen.filter(|(_, chosen)| !chosen.is_empty()).collect();
+    let members_max = chosen.iter().map(|(members, _)| *members).max();
+    let members_max = members_max.context("no scenario is called like that; see --list")?;
     let subject = binary(options.subject.as_deref(), ferrod_harness::binaries::ferrod)?;
     let peer = binary(options.peer.as_deref(), || {
         ferrod_harness::binaries::etcd("etcd")
@@ -93,12 +96,24 @@ pub fn run(options: &Options) -> Result<()> {
     let size = Size {
         seconds: options.seconds,
         scale: options.scale,
-        members: options.members.max(1),
+        members: members_max,
         repeats: options.repeats,
     };
     let mut report = Report::new(subject.as_deref(), peer.as_deref(), size)?;
     let mut failed = Vec::new();
-    for group in chosen.chunk_by(|a, b| a.shares_with(b)) {
+    let groups = chosen.iter().flat_map(|(members, chosen)| {
+        let groups = chosen.chunk_by(|a, b| a.shares_with(b));
+        groups.map(|group| {
+            (
+                Size {
+                    members: *members,
+                    ..size
+                },
+                group,
+            )
+        })
+    });
+    for (size, group) in groups {
         let mut measure = |binary: Option<&Path>, folder: &str| {
             let (measured, fault) = measure_group(binary, &dir.join(folder), group, size);
             failed.extend(fault.map(|fault| format!("{folder}: {fault:#}")));
@@ -107,7 +122,7 @@ pub fn run(options: &Options) -> Result<()> {
         let ours = measure(subject.as_deref(), "subject");
         let theirs = measure(peer.as_deref(), "peer");
         for (at, scenario) in group.iter().enumerate() {
-            report.add(scenario, ours.get(at), theirs.get(at));
+            report.add(size.members, scenario, ours.get(at), theirs.get(at));
         }
     }
     print!("{}", report.table());
@@ -115,8 +130,9 @@ pub fn run(options: &Options) -> Result<()> {
         std::fs::write(path, report.json()?).with_context(|| path.display().to_string())?;
     }
     if let Some(path) = &options.write {
-        let page = std::fs::read_to_string(path).unwrap_or_else(|_| "# Benchmarks\n".to_owned());
-        std::fs::write(path, report.put_into(&page)).with_context(|| path.display().to_string())?;
+        let page = std::fs::read_to_string(path).unwrap_or_else(|_| "# Benchmarks\n\n".to_owned());
+        std::fs::write(path, report.put_into(&page)?)
+            .with_context(|| path.display().to_string())?;
     }
     ensure!(
         failed.is_empty(),

@@ -1,9 +1,13 @@
-//! Formats the results: a table for the terminal, a page for the repository, and JSON for programs.
+//! Formats the results: a table for the terminal, and JSON for programs. `report/page.rs` has the
+//! page of the manual.
+
+mod page;
 
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::Result;
+use ferrod_harness::binaries::workspace;
 use serde::Serialize;
 
 use super::measure::{Demand, Measure, Verdict};
@@ -16,6 +20,8 @@ pub(crate) struct Report {
     date: String,
     command: String,
     machine: String,
+    commit: String,
+    compiler: String,
     subject: String,
     peer: String,
     seconds: f64,
@@ -27,6 +33,7 @@ pub(crate) struct Report {
 /// A result on both servers.
 #[derive(Debug, Serialize)]
 struct Row {
+    members: usize,
     scenario: &'static str,
     work: &'static str,
     measure: &'static str,
@@ -44,6 +51,12 @@ impl Report {
             date: first_line(Command::new("date").arg("+%Y-%m-%d")),
             command: command_line(),
             machine: machine(),
+            commit: first_line(
+                Command::new("git")
+                    .current_dir(workspace())
+                    .args(["describe", "--always", "--dirty"]),
+            ),
+            compiler: first_line(Command::new("rustc").arg("--version")),
             subject: subject.map_or_else(|| "none".to_owned(), version),
             peer: peer.map_or_else(|| "none".to_owned(), version),
             seconds: size.seconds,
@@ -56,6 +69,7 @@ impl Report {
     /// Adds the measures of one scenario; either side may be missing.
     pub(crate) fn add(
         &mut self,
+        members: usize,
         scenario: &Scenario,
         subject: Option<&Vec<Measure>>,
         peer: Option<&Vec<Measure>>,
@@ -78,6 +92,7 @@ impl Report {
                 .find(|(n, _)| n == name)
                 .map(|(_, d)| *d);
             self.rows.push(Row {
+                members,
                 scenario: scenario.name,
                 work: scenario.work,
                 measure: name,
@@ -97,7 +112,10 @@ impl Report {
             "{:<17} {:<20} {:>12} {:>12} {:<8} {:>7}  {:<18} verdict\n",
             "scenario", "measure", "subject", "peer", "unit", "ratio", "must (aim)"
         );
-        for row in &self.rows {
+        for (at, row) in self.rows.iter().enumerate() {
+            if at > 0 && self.rows[at - 1].members != row.members {
+                out.push_str(&format!("\n{} members\n", row.members));
+            }
             let line = format!(
                 "{:<17} {:<20} {:>12} {:>12} {:<8} {:>7}  {:<18} {}",
                 row.scenario,
@@ -115,69 +133,8 @@ impl Report {
         out
     }
 
-    /// Returns the section of `docs/benchmarks.md` for this number of members, with its heading.
-    fn section(&self) -> String {
-        let mut out = format!(
-            "{heading}\n\n\
-             Latest run, on {date}: {machine}.\n\
-             `{command}`\n\n\
-             Windows of {seconds} s, key counts times {scale}.\n\n\
-             - subject: {subject}\n\
-             - peer: {peer}\n\n\
-             | Work | Measure | ferrod | peer | unit | ratio | demand | verdict |\n\
-             |---|---|---:|---:|---|---:|---|---|\n",
-            heading = heading(self.members),
-            date = self.date,
-            machine = self.machine,
-            command = self.command,
-            seconds = self.seconds,
-            scale = self.scale,
-            subject = self.subject,
-            peer = self.peer,
-        );
-        let mut last = "";
-        for row in &self.rows {
-            let work = if row.scenario == last { "" } else { row.work };
-            last = row.scenario;
-            out.push_str(&format!(
-                "| {work} | {} | {} | {} | {} | {} | {} | {} |\n",
-                row.measure,
-                show(row.subject),
-                show(row.peer),
-                row.unit,
-                row.ratio.map_or_else(String::new, |r| format!("{r:.2}")),
-                text(row.demand),
-                text(row.verdict),
-            ));
-        }
-        out
-    }
-
-    /// Returns `page` with this run's table. It replaces the last one for the same number of
-    /// members.
-    ///
-    /// A section reaches from its heading to the next one of the same level.
-    pub(crate) fn put_into(&self, page: &str) -> String {
-        let (heading, section) = (heading(self.members), self.section());
-        let Some(from) = page.find(&heading) else {
-            return format!("{}\n\n{section}", page.trim_end());
-        };
-        let rest = &page[from + heading.len()..];
-        match rest.find("\n## ") {
-            Some(next) => format!("{}{section}{}", &page[..from], &rest[next..]),
-            None => format!("{}{section}", &page[..from]),
-        }
-    }
-
     pub(crate) fn json(&self) -> Result<String> {
         Ok(serde_json::to_string_pretty(self)?)
-    }
-}
-
-fn heading(members: usize) -> String {
-    match members {
-        1 => "## One member".to_owned(),
-        n => format!("## {n} members"),
     }
 }
 
@@ -213,7 +170,15 @@ fn machine() -> String {
         .find_map(|line| line.strip_prefix("model name")?.split_once(':'))
         .map_or("unknown processor", |(_, model)| model.trim())
         .to_owned();
-    format!("{cores} cores of {model}")
+    let memory = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
+    let kibibytes = memory
+        .split_whitespace()
+        .nth(1)
+        .and_then(|total| total.parse::<u64>().ok());
+    format!(
+        "{cores} cores of {model}, {} GiB of memory",
+        kibibytes.unwrap_or(0) >> 20
+    )
 }
 
 fn first_line(command: &mut Command) -> String {
@@ -223,26 +188,4 @@ fn first_line(command: &mut Command) -> String {
         .next()
         .unwrap_or("unknown")
         .to_owned()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_run_replaces_its_own_section_only() {
-        let size = Size {
-            seconds: 1.0,
-            scale: 1.0,
-            members: 1,
-            repeats: 1,
-        };
-        let report = Report::new(None, None, size).expect("nothing is measured");
-        let page = "# Benchmarks\n\n## One member\n\nold\n\n## 3 members\n\nkept\n";
-        let page = report.put_into(page);
-        assert!(!page.contains("old") && page.ends_with("## 3 members\n\nkept\n"));
-        assert_eq!(page.matches("## One member").count(), 1);
-        let added = report.put_into("# Benchmarks\n");
-        assert!(added.starts_with("# Benchmarks\n\n## One member\n\nLatest run"));
-    }
 }

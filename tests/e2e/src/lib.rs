@@ -31,6 +31,7 @@ pub mod large_responses;
 pub mod life_cycle;
 pub mod limits;
 pub mod locks;
+pub mod manual;
 pub mod members;
 pub mod metrics;
 pub mod neighbours;

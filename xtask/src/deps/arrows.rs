@@ -205,7 +205,8 @@ const FENCES: &[(&str, &[&str])] = &[
 ];
 
 /// Packages that may use anything and are never published.
-pub(crate) const UNPUBLISHED: [&str; 5] = [
+pub(crate) const UNPUBLISHED: [&str; 6] = [
+    "ferrod-reference",
     "xtask",
     "ferrod-harness",
     "ferrod-sim",

@@ -66,6 +66,7 @@ const END_TO_END: &[(&str, &[EndToEnd])] = &[
             ("members", "members"),
             ("discovery", "discovery"),
             ("pods", "pods"),
+            ("manual", "manual"),
         ],
     ),
     (
@@ -174,6 +175,13 @@ fn builds(root: &Path) -> Vec<Part> {
         Part::new("crates", crates),
         Part::new("interfaces", vec![task("interfaces", &["interfaces"])]),
         Part::new("packages", packages),
+        Part::new(
+            "install",
+            vec![
+                task("cargo install", &["installation", "programs"]),
+                task("a program outside", &["installation", "library"]),
+            ],
+        ),
         Part::new("dockerfile", vec![task("Dockerfile", &["dockerfile"])]),
     ]
 }

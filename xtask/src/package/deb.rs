@@ -1,7 +1,7 @@
 //! A package for Debian and Ubuntu.
 //!
-//! `dpkg-deb` builds it from a folder with all files. Then the unit is verified there, and the
-//! package is installed in a new Debian system and removed again.
+//! `dpkg-deb` builds it from a folder with all files. Then the unit is verified there, the
+//! programs serve a put, and the package is installed in a new Debian system and removed again.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -12,8 +12,8 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 use super::programs::{LINKS, Programs, architecture};
-use super::{VERSION, completions, empty_folder, licences, manual, monitoring, source_time, tree};
-use crate::shell;
+use super::{VERSION, empty_folder, licences, monitoring, source_time};
+use crate::{e2e, first_put, shell};
 
 /// Files of the tree, and their places in the package.
 const FILES: [(&str, &str); 5] = [
@@ -53,6 +53,15 @@ pub(super) fn build(root: &Path, programs: &Programs, folder: &Path) -> Result<P
     // All versions of dpkg can read gzip.
     pack.args(["-Zgzip", "--root-owner-group", "--build"]);
     shell::run(pack.arg(&files).arg(&package)).context("install the package dpkg")?;
+    let unpacked = empty_folder(folder.join("unpacked"))?;
+    shell::run(
+        Command::new("dpkg-deb")
+            .arg("--extract")
+            .arg(&package)
+            .arg(&unpacked),
+    )?;
+    first_put::serve(&unpacked.join("usr/bin"), None)?;
+    std::fs::remove_dir_all(unpacked)?;
     if programs.are_static {
         install_and_remove(&package)?;
     }
@@ -75,10 +84,9 @@ fn fill(root: &Path, programs: &Programs, files: &Path) -> Result<()> {
     for (name, program) in LINKS {
         std::os::unix::fs::symlink(format!("../../bin/{program}"), links.join(name))?;
     }
-    let server = tree::of_ferrod(&programs.ferrod)?;
-    completions::write(server.clone(), &programs.ferroctl, files)?;
-    manual::write(server, 8, files)?;
-    manual::write(tree::of_ferroctl(&programs.ferroctl)?, 1, files)?;
+    // Man pages and completion scripts.
+    shell::run(&mut e2e::build(root))?;
+    shell::run(Command::new(shell::target(root).join("debug/reference")).arg(files))?;
     let docs = files.join("usr/share/doc/ferrod");
     write_compressed(&docs.join("licences"), licences::collect(root)?.as_bytes())?;
     let changes = std::fs::read(root.join("CHANGELOG.md"))?;
@@ -114,7 +122,7 @@ fn write(path: &Path, bytes: &[u8]) -> Result<()> {
 }
 
 /// Writes a file with `.gz` after its name, as Debian wants texts.
-pub(super) fn write_compressed(path: &Path, text: &[u8]) -> Result<()> {
+fn write_compressed(path: &Path, text: &[u8]) -> Result<()> {
     let mut compressed = GzEncoder::new(Vec::new(), Compression::best());
     compressed.write_all(text)?;
     let name = path.file_name().unwrap_or_default().display();
@@ -179,14 +187,14 @@ fn install_and_remove(package: &Path) -> Result<()> {
     let within = |script: &str| format!("--customize-hook=chroot \"$1\" sh -euxc '{script}'");
     let mut debian = Command::new("mmdebstrap");
     debian
-        .args(["--variant=essential", "--include=adduser"])
+        .args(["--variant=apt", "--include=adduser"])
         .arg(format!("--customize-hook=copy-in {} /", package.display()))
         .arg(within(&format!(
-            "dpkg --install /{name}; ferrod --version; /usr/lib/ferrod/etcdctl version; \
+            "apt install --yes /{name}; ferrod --version; /usr/lib/ferrod/etcdctl version; \
              su --shell /bin/sh ferrod --command \"touch /var/lib/ferrod/data\""
         )))
         .arg(within(
-            "dpkg --purge ferrod; test -e /var/lib/ferrod/data; \
+            "apt purge --yes ferrod; test -e /var/lib/ferrod/data; \
              left=$(find /etc /usr /var/lib/dpkg -name \"*ferrod*\"); test -z \"$left\"",
         ))
         .args([RELEASE, "/dev/null"]);

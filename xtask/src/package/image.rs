@@ -17,7 +17,7 @@ use tar::{Builder, EntryType, Header};
 
 use super::programs::{LINKS, Programs, architecture};
 use super::{VERSION, empty_folder, licences, source_time};
-use crate::shell;
+use crate::{first_put, shell};
 
 /// Where the programs are. The search path of the image names this folder.
 const BIN: &str = "usr/local/bin";
@@ -103,8 +103,8 @@ fn layer(root: &Path, programs: &Programs, settings: &Settings, time: u64) -> Re
     Ok(archive.0.into_inner()?)
 }
 
-/// Starts the server among the files of the layer alone. A program that needs a library cannot
-/// start there.
+/// Serves a put among the files of the layer alone. A program that needs a library cannot start
+/// there.
 fn starts(layer: &[u8], settings: &Settings, folder: &Path) -> Result<()> {
     let files = empty_folder(folder.join("image"))?;
     tar::Archive::new(layer).unpack(&files)?;
@@ -116,6 +116,7 @@ fn starts(layer: &[u8], settings: &Settings, folder: &Path) -> Result<()> {
         let version = shell::output(&mut command)?;
         ensure!(version.contains(VERSION), "{name} says {version}");
     }
+    first_put::serve(&Path::new("/").join(BIN), Some(&files))?;
     Ok(std::fs::remove_dir_all(files)?)
 }
 

@@ -38,7 +38,7 @@ impl Programs {
         let are_static = is_static(&std::fs::read(&ferrod)?);
         if !are_static {
             println!(
-                "the packages are not tried, because these programs need libraries of this machine"
+                "the packages are not tried on their own, because these programs need libraries of this machine"
             );
         }
         Ok(Programs {

@@ -14,6 +14,11 @@ impl<'a> CommandPath<'a> {
         CommandPath(vec![root])
     }
 
+    /// The path to a subcommand of this command.
+    pub(crate) fn join(&self, below: &'a Command) -> CommandPath<'a> {
+        CommandPath([&self.0[..], &[below]].concat())
+    }
+
     pub(crate) fn command(&self) -> &'a Command {
         self.0[self.0.len() - 1]
     }

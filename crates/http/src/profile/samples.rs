@@ -1,4 +1,6 @@
 //! Takes samples of the stacks of this process, and encodes them for pprof.
+//!
+//! The encoding is our own because that of the crate `pprof` needs another version of prost.
 
 use std::collections::HashMap;
 use std::time::{Duration, UNIX_EPOCH};

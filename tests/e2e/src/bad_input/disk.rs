@@ -1,6 +1,5 @@
 //! Damaged, missing or read-only files, and full disks.
 
-use std::io::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -8,8 +8,8 @@ use ferrod_tests::released;
 use ferrod_tests::{
     amplification, backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage,
     dashboard, differential, directories, discovery, drill, failover, from_etcd, gateway, interop,
-    judges, kubernetes, life_cycle, members, neighbours, operation, pods, proxies, script, tls,
-    upgrade, upkeep, users,
+    judges, kubernetes, life_cycle, manual, members, neighbours, operation, pods, proxies, script,
+    tls, upgrade, upkeep, users,
 };
 
 /// Whole processes against real etcd and real clients.
@@ -58,6 +58,8 @@ enum Suite {
     FromEtcd(from_etcd::Options),
     /// A random sequence of all that an operator does, with each member compared after each step
     LifeCycle(life_cycle::Options),
+    /// The commands in the pages of the manual do what the pages say
+    Manual(manual::Options),
     /// A cluster grows and shrinks under load and loses nothing
     Members(members::Options),
     /// A million leases end at once, and all members compact, defragment and send backups; writers
@@ -143,6 +145,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::LifeCycle(options) => life_cycle::run(&options),
         Suite::Chains(options) => chains::run(&options),
         Suite::ServerNames => tls::server_names(),
+        Suite::Manual(options) => manual::run(&options),
         Suite::Members(options) => members::run(&options),
         Suite::Directories(options) => directories::run(&options),
         Suite::RecordRelease(options) => released::record(&options),

@@ -85,7 +85,7 @@ struct GrantCounts(BTreeMap<String, usize>);
 
 impl GrantCounts {
     /// Go's sort is stable only up to this length. Beyond it, etcd mixes up permissions with the
-    /// same key, see `docs/authentication.md`.
+    /// same key, see `docs/compatibility.md`.
     const MAX: usize = 12;
 
     fn is_too_many(&self, call: &Call) -> Result<bool> {
@@ -390,7 +390,7 @@ fn put(random: &mut Rng) -> PutRequest {
 }
 
 /// A range that may be empty, but is never inverted. etcd allows or denies an inverted one by the
-/// order of the user's permissions, see `docs/authentication.md`.
+/// order of the user's permissions, see `docs/compatibility.md`.
 fn key_range(random: &mut Rng) -> (Bytes, Bytes) {
     let key = key(random);
     let end = match pick(random, &ENDS) {

@@ -1,0 +1,119 @@
+//! Runs the commands in the pages of the manual, by the scripts in `tests/manual/`.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use ferrod_harness::binaries::{self, workspace};
+
+/// The pages whose commands are all run by another suite.
+const ELSEWHERE: [(&str, &str); 6] = [
+    ("directories", "clients"),
+    ("disaster", "drill"),
+    ("http", "clients"),
+    ("kv", "clients"),
+    ("locks", "interop"),
+    ("rook", "users"),
+];
+
+/// Options of the suite.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Options {
+    /// The pages, such as `clusters`; all if none is given
+    pub pages: Vec<String>,
+}
+
+/// Runs the script of each page.
+///
+/// # Errors
+/// If a page with commands has no test, or a command does not do what the page says.
+pub fn run(options: &Options) -> Result<()> {
+    let programs = tempfile::tempdir()?;
+    for (name, program) in [
+        ("ferrod", binaries::ferrod()?),
+        ("ferroctl", binaries::ferroctl()?),
+        ("etcd", binaries::etcd("etcd")?),
+        ("etcdctl", binaries::etcd("etcdctl")?),
+        ("etcdutl", binaries::etcd("etcdutl")?),
+    ] {
+        std::os::unix::fs::symlink(std::path::absolute(program)?, programs.path().join(name))?;
+    }
+    let path = format!("{}:{}", programs.path().display(), std::env::var("PATH")?);
+    let pages = match options.pages.is_empty() {
+        true => pages_with_scripts()?,
+        false => options.pages.clone(),
+    };
+    let mut failed = Vec::new();
+    for page in &pages {
+        let mut bash = Command::new("timeout");
+        bash.args(["600", "bash"]).arg(script(page));
+        let output = bash.env("PATH", &path).output().context("start bash")?;
+        if output.status.success() {
+            println!("ok: {page}");
+        } else {
+            let printed = [output.stdout, output.stderr].concat();
+            println!(
+                "FAILED: {page}, with {}\n{}",
+                output.status,
+                String::from_utf8_lossy(&printed)
+            );
+            failed.push(page);
+        }
+    }
+    ensure!(failed.is_empty(), "these pages are wrong: {failed:?}");
+    println!("manual: the commands of {} pages work", pages.len());
+    Ok(())
+}
+
+fn script(page: &str) -> PathBuf {
+    workspace().join(format!("tests/manual/{page}.sh"))
+}
+
+/// The pages that have commands, unless another suite runs them.
+fn pages_with_scripts() -> Result<Vec<String>> {
+    let mut files = vec![workspace().join("README.md")];
+    for entry in std::fs::read_dir(workspace().join("docs"))? {
+        files.push(entry?.path());
+    }
+    let mut pages = Vec::new();
+    for file in files.iter().filter(|file| file.is_file()) {
+        let (name, text) = (name_of(file), std::fs::read_to_string(file)?);
+        if ELSEWHERE.iter().any(|(page, _)| *page == name) {
+            continue;
+        }
+        for language in ["console", "bash", "shell"] {
+            ensure!(
+                !text.contains(&format!("```{language}")),
+                "{name}: only blocks of `sh` are run"
+            );
+        }
+        if text.contains("```sh\n") {
+            ensure!(
+                script(&name).is_file(),
+                "no test runs the commands in {name}"
+            );
+            pages.push(name);
+        }
+    }
+    pages.sort();
+    Ok(pages)
+}
+
+fn name_of(page: &Path) -> String {
+    let name = page.file_stem().unwrap_or_default();
+    name.to_string_lossy().to_lowercase()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_page_with_commands_has_a_test() {
+        assert!(
+            pages_with_scripts()
+                .unwrap()
+                .contains(&"clusters".to_owned())
+        );
+    }
+}
