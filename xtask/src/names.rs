@@ -58,7 +58,7 @@ impl TypeNames {
         else {
             return;
         };
-        if file.ends_with("tests.rs") || file.contains("tests/") || file == "compat.rs" {
+        if file.ends_with("tests.rs") || file.contains("tests/") || file.ends_with("compat.rs") {
             return;
         }
         for (name, is_exported) in text.lines().filter_map(defined_type) {

@@ -31,6 +31,7 @@
 mod auth_info;
 mod compat;
 mod error;
+mod found_token;
 mod jwt;
 mod key_set;
 mod password;
@@ -43,10 +44,11 @@ mod user;
 
 pub use auth_info::AuthInfo;
 pub use error::{Error, NoRandomNumbers};
+pub use found_token::FoundToken;
 pub use jwt::{JwtError, JwtOptions, JwtTokens, KeyError};
 pub use password::{COSTS, DEFAULT_COST, PasswordHash, Passwords};
 pub use permission::{KeyAccess, Permission};
-pub use provider::{FoundToken, TokenChange, TokenOptionsError, TokenProvider};
+pub use provider::{TokenChange, TokenOptionsError, TokenProvider};
 pub use simple_tokens::{SimpleTokens, TokenSecret};
 pub use state::{AuthState, Requester};
 pub use user::{ROOT, User, UserRole};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ferrod_gotext::GoDuration;
 
-use crate::{JwtError, JwtOptions, JwtTokens, SimpleTokens};
+use crate::{FoundToken, JwtError, JwtOptions, JwtTokens, SimpleTokens};
 
 /// Life of a simple token if none is configured.
 const DEFAULT_TTL: Duration = Duration::from_secs(5 * 60);
@@ -21,18 +21,6 @@ pub enum TokenProvider {
     /// There are no tokens, so no user can log in with a password.
     #[default]
     None,
-}
-
-/// The result of looking up a token.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FoundToken {
-    /// It belongs to this user. A signed token also contains the auth revision at which it was
-    /// signed.
-    User(String, Option<u64>),
-    /// It is unknown, but may become known when this log index is applied.
-    Unknown(u64),
-    /// It is malformed, not signed by us, or has expired.
-    Invalid,
 }
 
 /// What a log entry means for the tokens that the members remember.

@@ -187,3 +187,24 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 }
+
+impl Database {
+    /// Iterates over all buckets in the order of their names.
+    pub fn buckets(&self) -> Buckets<'_> {
+        Buckets::new(self)
+    }
+
+    /// Finds a bucket by its name.
+    ///
+    /// # Errors
+    /// [`Error::Corrupt`], [`Error::NotABucket`], [`Error::Io`].
+    pub fn bucket(&self, name: &[u8]) -> Result<Option<Bucket<'_>>, Error> {
+        for bucket in self.buckets() {
+            let (found, bucket) = bucket?;
+            if found == name {
+                return Ok(Some(bucket));
+            }
+        }
+        Ok(None)
+    }
+}

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ferrod_env::files::DropBehind;
 
-use crate::bucket::{Bucket, Buckets};
 use crate::elements::Elements;
 use crate::error::{Error, Fault};
 use crate::file_bytes::FileBytes;
@@ -76,25 +75,6 @@ impl Database {
     /// Length of the database in bytes. The file may be longer.
     pub fn size(&self) -> u64 {
         self.meta.end * u64::from(self.meta.page_bytes)
-    }
-
-    /// Iterates over all buckets in the order of their names.
-    pub fn buckets(&self) -> Buckets<'_> {
-        Buckets::new(self)
-    }
-
-    /// Finds a bucket by its name.
-    ///
-    /// # Errors
-    /// [`Error::Corrupt`], [`Error::NotABucket`], [`Error::Io`].
-    pub fn bucket(&self, name: &[u8]) -> Result<Option<Bucket<'_>>, Error> {
-        for bucket in self.buckets() {
-            let (found, bucket) = bucket?;
-            if found == name {
-                return Ok(Some(bucket));
-            }
-        }
-        Ok(None)
     }
 
     pub(crate) fn meta(&self) -> &Meta {

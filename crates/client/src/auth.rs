@@ -2,32 +2,13 @@
 
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
-use parking_lot::Mutex;
-use tonic::metadata::{Ascii, MetadataValue};
 
 use crate::method::Method;
+use crate::token::Token;
 use crate::{Client, Credentials, Error};
 
 const AUTHENTICATE: Method<AuthenticateRequest, AuthenticateResponse> =
     Method::once("/etcdserverpb.Auth/Authenticate");
-
-/// The token that travels with each call.
-#[derive(Clone, Default)]
-pub(crate) struct Token {
-    /// Number of tokens before this one.
-    number: u64,
-    /// `None` without credentials, and on a cluster without authentication.
-    pub(crate) text: Option<MetadataValue<Ascii>>,
-}
-
-/// The current token, and its replacement.
-#[derive(Default)]
-pub(crate) struct Login {
-    current: Mutex<Token>,
-    /// Held while a new token is requested, so that many calls with the same old token cause one
-    /// request.
-    renewal: tokio::sync::Mutex<()>,
-}
 
 impl Client {
     /// The current token.
@@ -103,17 +84,4 @@ impl Client {
             .unary(AUTHENTICATE, AuthenticateRequest { name, password })
             .await
     }
-}
-
-/// The error, if it means that the token is missing, expired or outdated. The server has then not
-/// executed the request.
-pub(crate) fn token_refusal(text: &str) -> Option<ApiError> {
-    // The reason of a refused watch is a whole status.
-    let text = text.rsplit_once(" desc = ").map_or(text, |(_, text)| text);
-    ApiError::from_text(text).filter(|error| {
-        matches!(
-            error,
-            ApiError::InvalidAuthToken | ApiError::AuthOldRevision | ApiError::UserNameIsEmpty
-        )
-    })
 }

@@ -12,13 +12,13 @@ use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Status, Streaming};
 use tonic_prost::ProstCodec;
 
-use crate::auth::{Login, Token};
 use crate::config::DEFAULT_SEND_BYTES_MAX;
 use crate::connection::Connection;
 use crate::method::{Method, Repeat};
 use crate::pool::Pool;
 use crate::progress::{Attempt, CallProgress};
 use crate::retry::{ATTEMPTS_MAX, NEW_TOKENS_MAX, RetryDecision, Rounds};
+use crate::token::{Login, Token};
 use crate::{Config, Error};
 
 /// Sent with every call. Servers count their clients by this version.

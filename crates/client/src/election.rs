@@ -88,3 +88,11 @@ impl Client {
         ElectionObserver(LeaderObserver::new(calls, name.as_ref()))
     }
 }
+
+impl LeaseSession {
+    /// An election among all sessions that use this name. The session takes part from
+    /// [`Election::campaign`] on.
+    pub fn election(&self, name: impl AsRef<[u8]>) -> Election<'_> {
+        Election::new(self, name.as_ref())
+    }
+}

@@ -52,6 +52,7 @@ mod maintenance;
 mod page;
 mod range_stream;
 mod snapshot;
+mod token;
 pub mod txn;
 mod users;
 mod watch;

@@ -59,3 +59,10 @@ impl<'a> Lock<'a> {
         self.place.created_at()
     }
 }
+
+impl LeaseSession {
+    /// A lock among all sessions that use this name. It is not taken before [`Lock::acquire`].
+    pub fn lock(&self, name: impl AsRef<[u8]>) -> Lock<'_> {
+        Lock::new(self, name.as_ref())
+    }
+}

@@ -5,9 +5,9 @@ use std::time::Duration;
 use ferrod_proto::ApiError;
 use tonic::{Code, Status};
 
-use crate::auth::token_refusal;
 use crate::error::code_of;
 use crate::method::Repeat;
+use crate::token::token_refusal;
 
 /// Attempts after which a call gives up if servers are unavailable, or users keep changing.
 pub(crate) const ATTEMPTS_MAX: u32 = 100;

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 pub(crate) use calls::SessionCalls;
 
-use crate::{Client, Election, Error, Lock};
+use crate::{Client, Error};
 
 /// A lease that is renewed in the background, so that the keys attached to it exist for as long as
 /// this process works.
@@ -57,17 +57,6 @@ impl LeaseSession {
     pub async fn expired(&self) {
         // No value is ever sent, so this returns when the sender is dropped.
         let _ = self.alive.clone().changed().await;
-    }
-
-    /// A lock among all sessions that use this name. It is not taken before [`Lock::acquire`].
-    pub fn lock(&self, name: impl AsRef<[u8]>) -> Lock<'_> {
-        Lock::new(self, name.as_ref())
-    }
-
-    /// An election among all sessions that use this name. The session takes part from
-    /// [`Election::campaign`] on.
-    pub fn election(&self, name: impl AsRef<[u8]>) -> Election<'_> {
-        Election::new(self, name.as_ref())
     }
 
     /// Revokes the lease, which deletes its keys: all locks are released, and leaders resign.

@@ -5,6 +5,7 @@ use std::path::Path;
 use ferrod_gotext::{GoDuration, format_size};
 use ferrod_logging::{DeferredEvent, Level};
 
+use crate::Certificates;
 use crate::{AutoCompaction, ClusterState, Config, Gate, MemberUrl, Quota, discovery, version};
 
 /// Facts that the event `starting an etcd server` shows besides the configuration.
@@ -249,6 +250,28 @@ fn span(span: std::time::Duration) -> String {
 
 fn path_text(path: &Path) -> String {
     path.to_string_lossy().into_owned()
+}
+
+impl Config {
+    /// The event `starting with client TLS`, if a URL for clients uses it.
+    #[must_use]
+    pub fn client_tls_event(&self) -> Option<DeferredEvent> {
+        let uses_tls = self.listen.has_secure_client_url();
+        uses_tls.then(|| self.tls_event("starting with client TLS", &self.security.clients))
+    }
+
+    /// The event `starting with peer TLS`, if a URL for other members uses it.
+    #[must_use]
+    pub fn peer_tls_event(&self) -> Option<DeferredEvent> {
+        let uses_tls = self.listen.has_secure_peer_url();
+        uses_tls.then(|| self.tls_event("starting with peer TLS", &self.security.peers))
+    }
+
+    fn tls_event(&self, message: &'static str, certificates: &Certificates) -> DeferredEvent {
+        DeferredEvent::new(Level::Info, message)
+            .field("tls-info", &certificates.text)
+            .field("cipher-suites", &self.security.cipher_suites)
+    }
 }
 
 #[cfg(test)]

@@ -2,10 +2,8 @@
 
 use std::path::PathBuf;
 
-use ferrod_logging::{DeferredEvent, Level};
-
 use crate::options::{Options, TlsOptions};
-use crate::{Config, MemberUrl, StartError, unused_tls};
+use crate::{MemberUrl, StartError, unused_tls};
 
 /// TLS settings.
 #[derive(Debug, Clone)]
@@ -59,7 +57,7 @@ pub struct Certificates {
     /// Whether the certificate of a caller must be valid for its address.
     pub checks_address: bool,
     /// The settings in etcd's words, for the log.
-    text: String,
+    pub(crate) text: String,
 }
 
 /// Checks that etcd does only while it starts.
@@ -192,28 +190,6 @@ impl std::fmt::Display for TlsOptions {
             self.client_cert_auth,
             self.crl_file
         )
-    }
-}
-
-impl Config {
-    /// The event `starting with client TLS`, if a URL for clients uses it.
-    #[must_use]
-    pub fn client_tls_event(&self) -> Option<DeferredEvent> {
-        let uses_tls = self.listen.has_secure_client_url();
-        uses_tls.then(|| self.tls_event("starting with client TLS", &self.security.clients))
-    }
-
-    /// The event `starting with peer TLS`, if a URL for other members uses it.
-    #[must_use]
-    pub fn peer_tls_event(&self) -> Option<DeferredEvent> {
-        let uses_tls = self.listen.has_secure_peer_url();
-        uses_tls.then(|| self.tls_event("starting with peer TLS", &self.security.peers))
-    }
-
-    fn tls_event(&self, message: &'static str, certificates: &Certificates) -> DeferredEvent {
-        DeferredEvent::new(Level::Info, message)
-            .field("tls-info", &certificates.text)
-            .field("cipher-suites", &self.security.cipher_suites)
     }
 }
 

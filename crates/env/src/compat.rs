@@ -15,18 +15,3 @@ impl<M: Clone> crate::sim::SimNetwork<M> {
         self.set_faults(faults);
     }
 }
-
-#[cfg(feature = "sim")]
-pub(crate) mod in_sim {
-    #[deprecated(note = "use `FaultEffect`")]
-    #[doc(hidden)]
-    pub type Effect = crate::sim::FaultEffect;
-
-    #[deprecated(note = "use `DiskFault`")]
-    #[doc(hidden)]
-    pub type Fault = crate::sim::DiskFault;
-
-    #[deprecated(note = "use `DiskCall`")]
-    #[doc(hidden)]
-    pub type Op = crate::sim::DiskCall;
-}

@@ -4,6 +4,7 @@
 //! Everything follows from seeds and calls, so a run can be repeated. See [`SimDisk`].
 
 mod clock;
+mod compat;
 mod disk;
 mod disk_pace;
 mod drifting_clock;
@@ -13,8 +14,8 @@ mod network;
 mod random;
 mod script;
 
-pub use crate::compat::in_sim::*;
 pub use clock::SimClock;
+pub use compat::*;
 pub use disk::SimDisk;
 pub use disk_pace::DiskPace;
 pub use drifting_clock::DriftingClock;

@@ -7,7 +7,7 @@ mod socket;
 use std::io;
 
 use crate::Level;
-use crate::sink::QueuedLine;
+use crate::queue::QueuedLine;
 
 use socket::JournalSocket;
 

@@ -13,8 +13,8 @@ use tracing_subscriber::layer::Context;
 
 use crate::heading::Heading;
 use crate::line::{Line, short_location, short_place};
+use crate::queue::{Queue, QueuedLine};
 use crate::sampler::Sampler;
-use crate::sink::{Queue, QueuedLine};
 use crate::timestamp::timestamp;
 use crate::value::{EventFields, Json, quoted};
 use crate::{Level, LogFormat, error_chain, shortened};

@@ -44,6 +44,7 @@ mod layer;
 mod level;
 mod line;
 mod output;
+mod queue;
 mod rotation;
 mod sampler;
 mod settings;

@@ -8,8 +8,8 @@ use jiff::Zoned;
 
 use crate::escape::escape_controls;
 use crate::journal::Journal;
+use crate::queue::QueuedLine;
 use crate::rotation::{RotatedFile, open_append};
-use crate::sink::QueuedLine;
 use crate::timestamp::timestamp;
 use crate::{Level, Output, Rotation};
 

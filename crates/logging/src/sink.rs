@@ -2,15 +2,14 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
-use std::time::Duration;
 
-use crossbeam_channel::{Receiver, Sender, bounded};
+use crossbeam_channel::{Receiver, bounded};
 
 use crate::layer::LogLayer;
 use crate::output::Destination;
-use crate::{Level, LogSettings, Output};
+use crate::queue::{Message, Queue};
+use crate::{LogSettings, Output};
 
 /// An error that prevents the log from starting.
 #[derive(Debug, thiserror::Error)]
@@ -29,81 +28,8 @@ pub enum Error {
     Thread(#[source] io::Error),
 }
 
-/// A line in the queue.
-#[derive(Debug)]
-pub(crate) struct QueuedLine {
-    pub(crate) level: Level,
-    /// The source of the event, for the journal.
-    pub(crate) caller: String,
-    /// The line with its line feed.
-    pub(crate) line: String,
-}
-
-enum Message {
-    Line(QueuedLine),
-    /// Asks for an answer when all earlier lines are written.
-    Flush(Sender<()>),
-}
-
 /// Limit of lines that wait for a slow output. Further lines are dropped and counted.
 const QUEUE_LINES_MAX: usize = 4 * 1024;
-/// How long a thread that logs an error waits when the queue is full.
-const ERROR_WAIT: Duration = Duration::from_millis(100);
-/// How long the end of the process waits for a slow output.
-const FLUSH_WAIT: Duration = Duration::from_secs(2);
-
-/// The sending half of the queue.
-#[derive(Clone, Debug)]
-pub(crate) struct Queue {
-    sender: Sender<Message>,
-    dropped: Arc<AtomicU64>,
-}
-
-impl std::fmt::Debug for Message {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Message::Line(entry) => entry.fmt(f),
-            Message::Flush(_) => f.write_str("Flush"),
-        }
-    }
-}
-
-impl Queue {
-    pub(crate) fn push(&self, entry: QueuedLine) {
-        let sent = if entry.level >= Level::Error {
-            self.sender
-                .send_timeout(Message::Line(entry), ERROR_WAIT)
-                .is_ok()
-        } else {
-            self.sender.try_send(Message::Line(entry)).is_ok()
-        };
-        if !sent {
-            self.dropped.fetch_add(1, Ordering::Relaxed);
-        }
-    }
-
-    /// How many lines were dropped since the last call.
-    pub(crate) fn take_dropped(&self) -> u64 {
-        // In the usual case nothing was dropped, and a load is cheaper than a swap.
-        if self.dropped.load(Ordering::Relaxed) == 0 {
-            return 0;
-        }
-        self.dropped.swap(0, Ordering::Relaxed)
-    }
-
-    fn flush(&self) {
-        let (done, wait) = bounded(1);
-        if self
-            .sender
-            .send_timeout(Message::Flush(done), FLUSH_WAIT)
-            .is_ok()
-        {
-            // The process ends even if an output is too slow for the remaining lines.
-            let _ = wait.recv_timeout(FLUSH_WAIT);
-        }
-    }
-}
-
 /// The running log. Keep it until the end of the process: dropping it writes the lines in the
 /// queue.
 #[derive(Debug)]
@@ -230,6 +156,8 @@ mod tests {
     use tracing_subscriber::layer::SubscriberExt;
 
     use super::*;
+    use crate::Level;
+    use crate::queue::QueuedLine;
 
     #[test]
     fn lines_reach_every_file_once_and_in_order() {

@@ -10,7 +10,7 @@ use prometheus::proto::{Metric, MetricFamily, MetricType, Quantile, Summary};
 use prometheus::{IntGauge, IntGaugeVec};
 
 use crate::ProcessSample;
-use crate::process::signed;
+use crate::process_sample::signed;
 use crate::registrar::Registrar;
 
 const ZERO: &str = "Always zero: this is not a Go program.";

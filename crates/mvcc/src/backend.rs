@@ -5,6 +5,7 @@
 //! and that a [`ReadTxn`] never changes. Only one thread commits, and any thread may begin read
 //! transactions.
 
+mod compat;
 #[cfg(test)]
 mod conformance;
 #[cfg(feature = "lmdb")]
@@ -13,7 +14,7 @@ mod memory;
 
 use std::ops::ControlFlow;
 
-pub use crate::compat::in_backend::*;
+pub use compat::*;
 #[cfg(feature = "lmdb")]
 pub use lmdb::{CheckDepth, Checked, DefragProgress, Lmdb, LmdbOptions, RecoveredState};
 pub use memory::{BrokenCommit, Memory};

@@ -9,109 +9,14 @@
 //! Hashes are only computed while there is a [`CompactionHasher`], which should have a thread of
 //! its own, because it reads all these rows. Compactions that happened before get no hash.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::{Condvar, Mutex};
-
+use crate::hash_kv::Span;
 use crate::pause::PauseId;
+use crate::view::hashes::{HashTask, KEPT_MAX};
 use crate::view::{SharedState, View, Views};
 use crate::{Error, HashKv, Reader};
-
-/// Number of hashes to keep, those of the highest revisions. etcd keeps as many.
-const KEPT_MAX: usize = 10;
-
-/// Maximum number of superseded rows whose deletion may wait for a hash.
-const HELD_ROWS_MAX: usize = 500_000;
-
-/// The state that the owner, the hasher and the readers share.
-#[derive(Debug, Default)]
-pub(crate) struct CompactionHashes {
-    state: Mutex<State>,
-    changed: Condvar,
-}
-
-#[derive(Debug, Default)]
-struct State {
-    /// Whether a hasher exists.
-    wanted: bool,
-    /// Whether the key space was dropped.
-    closed: bool,
-    /// Number of installed snapshots, because earlier hashes are not valid for the new state.
-    installs: u64,
-    waiting: Option<HashTask>,
-    known: BTreeMap<i64, HashKv>,
-}
-
-/// A compaction that is to be hashed.
-#[derive(Debug)]
-struct HashTask {
-    view: Arc<View>,
-    span: Span,
-    pause: PauseId,
-}
-
-/// The range from one compaction to the next.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Span {
-    /// The revision of the previous compaction, -1 if there was none.
-    pub(crate) previous: i64,
-    pub(crate) revision: i64,
-}
-
-impl CompactionHashes {
-    /// Returns whether the key space was dropped.
-    pub(crate) fn is_closed(&self) -> bool {
-        self.state.lock().closed
-    }
-}
-
-impl SharedState {
-    /// Announces the first view that has a compaction. Called before the row that records the
-    /// compaction can be durable, so none of the rows that it supersedes is being deleted.
-    pub(crate) fn announce_compaction(&self, view: &Arc<View>, span: Span) {
-        let mut state = self.hashes.state.lock();
-        if !state.wanted {
-            return;
-        }
-        let limit = self.deletes_pending() + HELD_ROWS_MAX;
-        let pause = self.pauses.begin(limit);
-        let waiting = HashTask {
-            view: Arc::clone(view),
-            span,
-            pause,
-        };
-        if let Some(overtaken) = state.waiting.replace(waiting) {
-            self.end_pause(overtaken.pause);
-        }
-        self.hashes.changed.notify_all();
-    }
-
-    /// Forgets all hashes, because a snapshot has replaced the state that they were computed from.
-    pub(crate) fn forget_hashes(&self) {
-        let mut state = self.hashes.state.lock();
-        state.installs += 1;
-        state.known.clear();
-        if let Some(waiting) = state.waiting.take() {
-            self.end_pause(waiting.pause);
-        }
-    }
-
-    /// Ends all waiting of the hasher, now and later.
-    pub(crate) fn close_hashes(&self) {
-        self.hashes.state.lock().closed = true;
-        self.hashes.changed.notify_all();
-    }
-
-    fn want_hashes(&self, wanted: bool) {
-        let mut state = self.hashes.state.lock();
-        state.wanted = wanted;
-        if !wanted && let Some(waiting) = state.waiting.take() {
-            self.end_pause(waiting.pause);
-        }
-    }
-}
 
 impl Views {
     /// Begins to compute hashes of compactions. There is one hasher at a time.

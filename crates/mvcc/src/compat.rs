@@ -51,19 +51,3 @@ impl Memory {
         self.set_room(if full { Room::None } else { Room::Enough });
     }
 }
-
-pub(crate) mod in_backend {
-    #[deprecated(note = "use `WriteBatch`")]
-    #[doc(hidden)]
-    pub type Batch = crate::backend::WriteBatch;
-
-    #[cfg(feature = "lmdb")]
-    #[deprecated(note = "use `CheckDepth`")]
-    #[doc(hidden)]
-    pub type Care = crate::backend::CheckDepth;
-
-    #[cfg(feature = "lmdb")]
-    #[deprecated(note = "use `RecoveredState`")]
-    #[doc(hidden)]
-    pub type Recovered = crate::backend::RecoveredState;
-}

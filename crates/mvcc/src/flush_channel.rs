@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::RecordKey;
 use crate::backend::Bucket;
-use crate::view::SharedState;
+use crate::view::{FlushSignal, SharedState};
 
 /// The owner's end of the channels to the flusher, and the state that both share with readers.
 #[derive(Debug)]
@@ -60,15 +60,6 @@ pub(crate) enum ToFlusher {
     /// A snapshot was installed, which replaces everything that was sent before. The state up to
     /// this view is durable.
     Installed { revision: i64, view_number: u64 },
-}
-
-/// Wakes the flusher.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum FlushSignal {
-    /// A flush is due. It is reported even if there was nothing new to write.
-    FlushWanted,
-    /// There may be enough superseded rows to delete some.
-    DeletesReady,
 }
 
 /// Number of superseded rows that are collected before they are sorted and deleted, unless the

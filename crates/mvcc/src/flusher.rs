@@ -10,12 +10,14 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, TryRecvError};
 use std::time::Duration;
 
 use crate::backend::{Op, Room, WriteBatch};
-use crate::flush_channel::{FlushSignal, Flushed, SmallRow, ToFlusher};
-use crate::key_space::KeySpaceOptions;
+use crate::flush_channel::{Flushed, SmallRow, ToFlusher};
 use crate::meta::{CONSISTENT_INDEX, FINISHED_COMPACTION, TERM, compaction_row, number_row};
+use crate::options::KeySpaceOptions;
 use crate::view::{SharedState, View};
 use crate::{Bucket, Error};
 use deletes::Deletes;
+
+use crate::view::FlushSignal;
 
 /// Writes applied changes to the backend. It belongs to the thread that commits.
 ///

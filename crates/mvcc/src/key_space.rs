@@ -13,48 +13,25 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 
 use crate::backend::{Backend, ReadTxn};
-use crate::compaction_hashes::{CompactionHashes, Span};
-use crate::flush_channel::{DELETES_RUN, FlushChannel, FlushSignal, Flushed, ToFlusher};
+use crate::flush_channel::{DELETES_RUN, FlushChannel, Flushed, ToFlusher};
 use crate::flusher::Flusher;
+use crate::hash_kv::Span;
 use crate::index::Index;
 use crate::meta::{Marks, SCHEDULED_COMPACTION, compaction_row};
 use crate::overlay::OverlayQueue;
 use crate::pause::Pauses;
 use crate::row::RowArena;
 use crate::view::SharedState;
-use crate::{Bucket, EntryId, Error, View, Views, WriteTxn};
+use crate::view::hashes::CompactionHashes;
+use crate::{Bucket, EntryId, Error, View, Views};
 use compactor::Compactor;
 pub(crate) use compactor::DELETES_PENDING_MAX;
 pub use load::Attachment;
 use load::Loaded;
 use small_rows::SmallRows;
 
-/// Limits of a key space.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct KeySpaceOptions {
-    /// Unflushed bytes at which [`KeySpace::overlay_full`] returns true, so that no more entries
-    /// should be applied.
-    pub overlay_bytes_max: usize,
-    /// Unflushed bytes at which a flush is due, until [`Flusher::set_flush_bytes`] changes this.
-    pub flush_bytes: usize,
-    /// Maximum number of superseded rows that one backend commit deletes.
-    pub delete_rows_max: usize,
-    /// Maximum number of records that one publication drops from the index for a compaction. Each
-    /// takes about half a microsecond.
-    pub trim_records_max: usize,
-}
-
-impl Default for KeySpaceOptions {
-    fn default() -> Self {
-        Self {
-            overlay_bytes_max: 64 << 20,
-            // With twice as much, puts were up to 10 % slower.
-            flush_bytes: 2 << 20,
-            delete_rows_max: 10_000,
-            trim_records_max: 128,
-        }
-    }
-}
+use crate::options::KeySpaceOptions;
+use crate::view::FlushSignal;
 
 /// The key space, which belongs to the thread that applies entries.
 ///
@@ -212,11 +189,6 @@ impl KeySpace {
         Views {
             shared: self.channel.shared.clone(),
         }
-    }
-
-    /// Begins a write transaction.
-    pub fn write(&mut self) -> WriteTxn<'_> {
-        WriteTxn::new(self)
     }
 
     /// Compacts the history below `revision`, which cannot be read in later views.

@@ -6,7 +6,6 @@ mod history;
 use std::sync::Arc;
 use std::sync::atomic::{Ordering, fence};
 
-pub use hash::HashKv;
 pub use history::{Budget, ChangeRef};
 
 use crate::backend::ReadTxn;
@@ -227,5 +226,12 @@ fn is_commit_ignored() -> bool {
     #[cfg(not(feature = "mutants"))]
     {
         false
+    }
+}
+
+impl Views {
+    /// Returns a reader for one thread.
+    pub fn reader(&self) -> Reader {
+        Reader::new(self.clone())
     }
 }

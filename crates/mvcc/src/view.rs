@@ -1,5 +1,7 @@
 //! The published state. It never changes, so any thread can read it without a lock.
 
+pub(crate) mod hashes;
+
 use std::fmt;
 use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::Sender;
@@ -9,12 +11,11 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 
 use crate::backend::{Backend, Sizes};
-use crate::compaction_hashes::CompactionHashes;
-use crate::flush_channel::FlushSignal;
 use crate::index::Index;
 use crate::overlay::Overlay;
 use crate::pause::{PauseId, Pauses};
-use crate::{EntryId, Error, KeyRange, Reader};
+use crate::{EntryId, Error, KeyRange};
+use hashes::CompactionHashes;
 
 /// The key space after a batch of applied entries.
 ///
@@ -113,11 +114,6 @@ impl Views {
     /// Returns the view that was published last.
     pub fn load(&self) -> Arc<View> {
         self.shared.current.load_full()
-    }
-
-    /// Returns a reader for one thread.
-    pub fn reader(&self) -> Reader {
-        Reader::new(self.clone())
     }
 
     /// Returns the latest compaction whose superseded rows have all been deleted, durably; -1 if
@@ -262,4 +258,13 @@ impl fmt::Debug for SharedState {
             .field("compaction_finished", &self.compaction_finished)
             .finish_non_exhaustive()
     }
+}
+
+/// Wakes the flusher.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum FlushSignal {
+    /// A flush is due. It is reported even if there was nothing new to write.
+    FlushWanted,
+    /// There may be enough superseded rows to delete some.
+    DeletesReady,
 }

@@ -267,3 +267,10 @@ fn overlay_row(change: &Change) -> OverlayRow {
         encoded: change.row.clone(),
     }
 }
+
+impl KeySpace {
+    /// Begins a write transaction.
+    pub fn write(&mut self) -> WriteTxn<'_> {
+        WriteTxn::new(self)
+    }
+}

@@ -8,7 +8,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use crate::driver::{
     Applier, ApplyLoop, Driver, FetchLoop, LogWriter, Next, StepResult, Workers, WriteLoop,
 };
-use crate::events::{NodeEvent, NodeLoop};
+use crate::events::NodeEvent;
+use crate::node_loop::NodeLoop;
 use crate::queue::queue;
 use crate::status::SharedStatus;
 use crate::{Core, Error, NodeHandle, NodeParts, StateMachine, Transport};

@@ -51,6 +51,7 @@ mod executor;
 mod machine;
 mod message;
 mod node;
+mod node_loop;
 mod parts;
 mod proposal;
 mod queue;

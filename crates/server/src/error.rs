@@ -8,7 +8,7 @@ pub enum Error {
     Start(String),
     /// The members of the new cluster could not be found by a discovery service.
     #[error("failed to join discovery cluster")]
-    Discovery(#[source] crate::DiscoveryFailure),
+    Discovery(#[source] DiscoveryFailure),
     /// The system, or a part of the member, has reported an error.
     #[error("{doing}")]
     System {
@@ -50,3 +50,6 @@ impl From<ferrod_datadir::Error> for Error {
         }
     }
 }
+
+/// Why the members could not be found by a discovery service.
+pub type DiscoveryFailure = Box<dyn std::error::Error + Send + Sync>;

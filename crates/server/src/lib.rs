@@ -37,5 +37,6 @@ mod probe;
 mod serve;
 
 pub use compat::*;
+pub use error::DiscoveryFailure;
 pub use error::Error;
-pub use member::{DiscoveryFailure, EmbeddedMember, Ended, JoinByDiscovery, Signal, run};
+pub use member::{EmbeddedMember, Ended, JoinByDiscovery, Signal, run};

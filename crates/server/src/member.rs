@@ -26,7 +26,7 @@ use ferrod_config::Config;
 use ferrod_datadir::DataDir;
 
 use crate::error::Error;
-pub use discovery::{DiscoveryFailure, JoinByDiscovery};
+pub use discovery::JoinByDiscovery;
 pub use embedded::EmbeddedMember;
 use host::Host;
 use listeners::Listeners;

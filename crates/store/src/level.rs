@@ -18,7 +18,7 @@ use ferrod_proto::etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest};
 use ferrod_proto::nested::decode_entry;
 
 use crate::Error;
-use crate::recover::bad_row;
+use crate::small_buckets::bad_row;
 
 /// The level of a cluster, or the highest one that a program supports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

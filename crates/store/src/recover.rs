@@ -1,8 +1,6 @@
 //! Reads leases, members, alarms, users and the cluster version back from the database, at start
 //! and after a snapshot, and checks each row.
 
-use std::ops::ControlFlow;
-
 use bytes::Bytes;
 use ferrod_lease::{Grant, LeaseId, Leases, Ttl};
 use ferrod_mvcc::Attachment;
@@ -12,6 +10,7 @@ use prost::Message;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::is_version;
+use crate::small_buckets::{bad_row, rows};
 use crate::{Alarms, Cluster, Error, Member, Members, StoredConfState, user_rows};
 
 pub(crate) const CLUSTER_VERSION: &[u8] = b"clusterVersion";
@@ -81,14 +80,6 @@ impl Attachments {
     }
 }
 
-/// The error for a row that this version would not write.
-pub(crate) fn bad_row(bucket: Bucket, key: &[u8], reason: String) -> Error {
-    Error::Malformed {
-        what: format!("row {} of bucket {}", key.escape_ascii(), bucket.name()),
-        reason,
-    }
-}
-
 fn grant_of(row: &leasepb::Lease) -> Result<Grant, ferrod_lease::Error> {
     let ttl = Ttl::new(row.ttl, 0)?;
     let remaining = Ttl::new(row.remaining_ttl, 0)?;
@@ -152,17 +143,6 @@ fn version(read_txn: &dyn ReadTxn) -> Result<Option<String>, Error> {
             .ok_or_else(|| bad_row(Bucket::Cluster, CLUSTER_VERSION, reason()))
     };
     row.map(text).transpose()
-}
-
-pub(crate) fn rows(read_txn: &dyn ReadTxn, bucket: Bucket) -> Result<Vec<(Bytes, Bytes)>, Error> {
-    let mut rows = Vec::new();
-    let mut visit = |key: &[u8], value: &[u8]| {
-        rows.push((Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
-        ControlFlow::Continue(())
-    };
-    let scan = read_txn.scan(bucket, &[], None, &mut visit);
-    scan.map_err(Error::Storage)?;
-    Ok(rows)
 }
 
 fn members(read_txn: &dyn ReadTxn) -> Result<Members, Error> {

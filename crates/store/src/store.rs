@@ -21,7 +21,7 @@ use ferrod_proto::etcdserverpb::{AlarmType, internal_raft_request::Request};
 use ferrod_proto::nested::{decode_entry, has_unknown_request};
 use parking_lot::RwLock;
 
-pub use membership::{MemberChange, StoredConfState};
+pub use membership::MemberChange;
 pub use summary::Summary;
 
 use crate::recover::{self, Attachments};

@@ -7,7 +7,7 @@ use ferrod_proto::authpb;
 use prost::Message;
 
 use crate::Error;
-use crate::recover::{bad_row, rows};
+use crate::small_buckets::{bad_row, rows};
 
 pub(crate) const AUTH_ENABLED: &[u8] = b"authEnabled";
 pub(crate) const AUTH_REVISION: &[u8] = b"authRevision";

@@ -9,12 +9,10 @@ mod subject;
 
 use x509_parser::prelude::{FromDer, X509Certificate, X509Version};
 
+use crate::flaw::Flaw;
 use crate::signature::{PublicKey, SignatureKind};
 pub(crate) use extensions::{Extensions, Usage};
 pub(crate) use subject::Subject;
-
-/// Why a certificate cannot be read, as the end of a sentence about it.
-pub(crate) type Flaw = &'static str;
 
 /// The flaw of bytes that do not have the structure of a certificate.
 pub(crate) const MALFORMED: Flaw = "it is damaged, or not in strict DER form";

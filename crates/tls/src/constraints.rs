@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use x509_parser::extensions::{GeneralName, GeneralSubtree, NameConstraints};
 
-use crate::certificate::Flaw;
+use crate::flaw::Flaw;
 use crate::names::{Names, check_ascii, ip_address, is_domain, is_named_host, split_mail};
 
 const BAD_CONSTRAINT: Flaw = "a name constraint in it is malformed";

@@ -12,8 +12,9 @@ use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKey
 use rustls::sign::CertifiedKey;
 use x509_parser::prelude::{CertificateRevocationList, FromDer, SubjectPublicKeyInfo};
 
-use crate::certificate::{Certificate, Flaw, MALFORMED, serial};
+use crate::certificate::{Certificate, MALFORMED, serial};
 use crate::error::read;
+use crate::flaw::Flaw;
 use crate::roots::Roots;
 use crate::{Error, pem};
 

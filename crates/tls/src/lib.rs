@@ -37,6 +37,7 @@ mod chain;
 mod constraints;
 mod distrust;
 mod files;
+mod flaw;
 mod host;
 mod names;
 mod pem;

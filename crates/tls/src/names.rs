@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use x509_parser::extensions::GeneralName;
 
-use crate::certificate::Flaw;
+use crate::flaw::Flaw;
 
 const NOT_ASCII: Flaw = "an alternative name or a name constraint in it is not ASCII";
 

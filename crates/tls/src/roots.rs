@@ -5,7 +5,8 @@ use std::collections::{BTreeSet, HashSet};
 use rustls::DistinguishedName;
 use rustls::pki_types::CertificateDer;
 
-use crate::certificate::{Certificate, Flaw};
+use crate::certificate::Certificate;
+use crate::flaw::Flaw;
 
 /// Limit for the names of all CAs in a request for a certificate. Java refuses a message of more
 /// than 32 KiB.

@@ -191,7 +191,7 @@ fn rsa_kind(key: &[u8]) -> KeyKind {
         return KeyKind::Unreadable;
     };
     let bits = |number: &[u8]| match number {
-        [..0x80, ..] => BigUint::from_bytes_be(number).bits(),
+        [0..0x80, ..] => BigUint::from_bytes_be(number).bits(),
         _ => 0,
     };
     match (bits(modulus), bits(exponent)) {

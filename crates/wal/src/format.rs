@@ -114,3 +114,15 @@ pub(crate) fn u64_at(bytes: &[u8], offset: usize) -> u64 {
     let field = bytes[offset..offset + 8].try_into();
     u64::from_le_bytes(field.expect("the range is eight bytes long"))
 }
+
+/// A CRC-32C over everything written up to a point. The checksum of each batch continues that of
+/// the one before. So a batch that was lost, repeated or copied from elsewhere is detected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Chain(pub(crate) u32);
+
+impl Chain {
+    /// Returns the chain value after these bytes.
+    pub(crate) fn over(self, bytes: &[u8]) -> Self {
+        Self(crc32c::crc32c_append(self.0, bytes))
+    }
+}

@@ -43,6 +43,7 @@ mod compat;
 mod create;
 mod error;
 pub mod format;
+mod ids;
 mod inspect;
 mod log;
 mod options;
@@ -56,11 +57,11 @@ pub use batch::Batch;
 pub use compat::*;
 pub use error::Error;
 pub use ferrod_env::{Disk, RealDisk};
+pub use ids::{Identity, SegmentSeq};
 pub use inspect::{Inspection, exists, identify, inspect, read_segment};
 pub use log::{Space, Wal};
 pub use options::WalOptions;
 pub use recovery::{Record, TornTail, WalRecovery};
-pub use segment::{Identity, SegmentSeq};
 
 /// Compiles the example in the README.
 #[cfg(doctest)]

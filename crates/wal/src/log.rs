@@ -8,8 +8,8 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
 use crate::error::io_error;
+use crate::format::Chain;
 use crate::format::{BATCH_HEADER_BYTES, BatchHeader};
-use crate::segment::Chain;
 use crate::segment::Segment;
 use crate::segment_files::{FileTask, NextSegment};
 use crate::{Batch, Error, Identity, SegmentSeq};

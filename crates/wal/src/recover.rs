@@ -12,10 +12,10 @@ use bytes::Bytes;
 use ferrod_env::Disk;
 
 use crate::error::io_error;
+use crate::format::Chain;
 use crate::format::{
     DATA_OFFSET, HeaderFault, Marker, RECORD_HEADER_BYTES, SegmentHeader, VERSION, u32_at,
 };
-use crate::segment::Chain;
 use crate::{Error, Identity, Record, SegmentSeq, TornTail};
 pub(crate) use image::Image;
 

@@ -1,6 +1,5 @@
 //! Segments: their numbers, their owner, and the segment that is being written.
 
-use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -8,70 +7,9 @@ use ferrod_env::DiskFile;
 
 use crate::Error;
 use crate::error::io_error;
+use crate::format::Chain;
 use crate::format::{DATA_OFFSET, MARKER_OFFSETS, Marker, SegmentHeader};
-
-const SUFFIX: &str = ".wal";
-
-/// The number of a segment. They begin with 1 and are consecutive.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct SegmentSeq(pub u64);
-
-impl SegmentSeq {
-    /// The first segment of a log.
-    pub const FIRST: Self = Self(1);
-
-    /// Returns the number after this one.
-    pub fn next(self) -> Self {
-        Self(self.0 + 1)
-    }
-
-    /// Returns the name of the segment's file: 16 hexadecimal digits and `.wal`.
-    pub fn file_name(self) -> String {
-        format!("{:016x}{SUFFIX}", self.0)
-    }
-
-    /// Returns the number in a file name, or `None` for the names of other files.
-    pub(crate) fn of_file_name(name: &str) -> Option<Self> {
-        let digits = name.strip_suffix(SUFFIX)?;
-        let seq = Self(u64::from_str_radix(digits, 16).ok()?);
-        // Accepts only names exactly as `file_name` writes them, and only numbers for which `next`
-        // cannot overflow.
-        (seq.file_name() == name && seq.0 != 0 && seq.0 < u64::MAX).then_some(seq)
-    }
-}
-
-impl fmt::Display for SegmentSeq {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.file_name())
-    }
-}
-
-/// The owner of a log, which each segment contains. The log refuses segments of other owners.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Identity {
-    /// The id of the cluster.
-    pub cluster: u64,
-    /// The id of the member in that cluster.
-    pub member: u64,
-}
-
-impl fmt::Display for Identity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "cluster {:x} member {:x}", self.cluster, self.member)
-    }
-}
-
-/// A CRC-32C over everything written up to a point. The checksum of each batch continues that of
-/// the one before. So a batch that was lost, repeated or copied from elsewhere is detected.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Chain(pub(crate) u32);
-
-impl Chain {
-    /// Returns the chain value after these bytes.
-    pub(crate) fn over(self, bytes: &[u8]) -> Self {
-        Self(crc32c::crc32c_append(self.0, bytes))
-    }
-}
+use crate::ids::SegmentSeq;
 
 /// A new segment file, to which nothing was written yet.
 pub(crate) struct Prepared {

@@ -1,6 +1,6 @@
 //! Encoded events that are sent together.
 
-use crate::{HeaderFields, Revision, WatchId};
+use crate::{Revision, WatchId};
 use bytes::{Bytes, BytesMut};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -174,4 +174,15 @@ impl EncodedEvents {
             (Some(before), Ends::Many(ends)) => ends[before],
         }
     }
+}
+
+/// The sender of a response: the header fields that are the same in all messages of a stream.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct HeaderFields {
+    /// The id of the cluster.
+    pub cluster_id: u64,
+    /// The id of the member that serves the stream.
+    pub member_id: u64,
+    /// The member's raft term at the time of sending.
+    pub raft_term: u64,
 }

@@ -56,6 +56,7 @@ mod encoded_events;
 mod error;
 mod event;
 mod event_batch;
+mod event_encoder;
 mod history;
 mod hub;
 mod key_range;
@@ -69,6 +70,7 @@ mod watch_id;
 mod wire;
 
 pub use compat::*;
+pub use encoded_events::HeaderFields;
 pub use encoded_events::{EncodedEvents, EncodedMessages};
 pub use error::Error;
 pub use event::{Event, EventKind};
@@ -81,7 +83,7 @@ pub use request::{CreateRequest, WatcherOptions};
 pub use response::{Body, Response};
 pub use revision::Revision;
 pub use watch_id::WatchId;
-pub use wire::{HeaderFields, Message};
+pub use wire::Message;
 
 /// Compiles the example in the README.
 #[cfg(doctest)]

@@ -19,7 +19,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::{Body, EncodedEvents, EncodedMessages, Response, Revision};
+use crate::{Body, EncodedEvents, EncodedMessages, HeaderFields, Response, Revision};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::ops::Range;
 
@@ -28,17 +28,6 @@ const BYTES: u8 = 2;
 
 const fn tag(field: u8, wire_type: u8) -> u8 {
     field << 3 | wire_type
-}
-
-/// The sender of a response: the header fields that are the same in all messages of a stream.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct HeaderFields {
-    /// The id of the cluster.
-    pub cluster_id: u64,
-    /// The id of the member that serves the stream.
-    pub member_id: u64,
-    /// The member's raft term at the time of sending.
-    pub raft_term: u64,
 }
 
 /// A response, or a fragment of a response, ready to be encoded.

@@ -3,6 +3,7 @@
 mod membership;
 mod requests;
 
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
@@ -10,6 +11,7 @@ use std::process::ExitStatus;
 use anyhow::{Context, Result};
 
 use super::{Client, Endpoints, Member, PATIENCE, Program, Setup};
+use crate::NetworkFaults;
 use crate::clock::poll;
 
 /// A cluster on this machine. Dropping it kills all members.
@@ -272,5 +274,23 @@ impl Slot {
             process: None,
             serves: false,
         }
+    }
+}
+
+impl NetworkFaults {
+    /// Stands between the members of a cluster that is not started yet. Members reach this process
+    /// at `host`.
+    ///
+    /// # Errors
+    /// If it cannot listen.
+    pub fn between(cluster: &mut Cluster, host: &str, seed: u64) -> Result<Self> {
+        let address = |member| {
+            let setup = cluster.setup(member);
+            anyhow::Ok(SocketAddr::new(setup.host().parse()?, setup.peer_port()))
+        };
+        let addresses: Result<_> = cluster.members().map(address).collect();
+        let faults = Self::start(host, addresses?, seed)?;
+        cluster.configure(|member, setup| setup.advertise(faults.addresses[member]));
+        Ok(faults)
     }
 }

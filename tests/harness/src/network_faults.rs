@@ -18,7 +18,6 @@ use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 
-use super::Cluster;
 use crate::clock::now;
 
 /// Number of bytes that are forwarded at once.
@@ -77,7 +76,7 @@ impl Faults {
 #[derive(Debug)]
 pub struct NetworkFaults {
     /// Where each member is reached.
-    addresses: Vec<SocketAddr>,
+    pub(super) addresses: Vec<SocketAddr>,
     shared: Arc<Shared>,
     /// Changes with the faults, and counts how often all connections were to break. Without it the
     /// threads end.
@@ -105,22 +104,6 @@ struct Traffic {
 }
 
 impl NetworkFaults {
-    /// Stands between the members of a cluster that is not started yet. Members reach this process
-    /// at `host`.
-    ///
-    /// # Errors
-    /// If it cannot listen.
-    pub fn between(cluster: &mut Cluster, host: &str, seed: u64) -> Result<Self> {
-        let address = |member| {
-            let setup = cluster.setup(member);
-            anyhow::Ok(SocketAddr::new(setup.host().parse()?, setup.peer_port()))
-        };
-        let addresses: Result<_> = cluster.members().map(address).collect();
-        let faults = Self::start(host, addresses?, seed)?;
-        cluster.configure(|member, setup| setup.advertise(faults.addresses[member]));
-        Ok(faults)
-    }
-
     /// Stands in front of one member, and returns the address for the others.
     pub(super) fn in_front_of(member: SocketAddr) -> Result<(Self, SocketAddr)> {
         let proxy = Self::start(&member.ip().to_string(), vec![member], 0)?;
@@ -128,7 +111,7 @@ impl NetworkFaults {
         Ok((proxy, address))
     }
 
-    fn start(host: &str, members: Vec<SocketAddr>, seed: u64) -> Result<Self> {
+    pub(super) fn start(host: &str, members: Vec<SocketAddr>, seed: u64) -> Result<Self> {
         let listen = |_| {
             let listener = std::net::TcpListener::bind((host, 0))?;
             let socket = socket2::SockRef::from(&listener);

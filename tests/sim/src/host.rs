@@ -1,5 +1,7 @@
 //! A simulated machine with a disk, a clock, and possibly a running member.
 
+pub(crate) mod process;
+
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,7 +14,7 @@ use ferrod_mvcc::backend::{Memory, Room};
 use ferrod_node::{ConfChange, DurableLog, MemberId, RecoveryPlan, VoterStatus};
 use ferrod_wal::{Identity, WalOptions};
 
-use super::process::Process;
+use process::Process;
 
 /// The one cluster there is.
 pub(super) const CLUSTER: u64 = 0xc1;

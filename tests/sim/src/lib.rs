@@ -15,7 +15,6 @@
 mod host;
 mod invariants;
 mod plan;
-mod process;
 mod recorder;
 mod run;
 #[cfg(test)]

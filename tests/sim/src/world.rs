@@ -34,9 +34,9 @@ use ferrod_replica::to_conf_change;
 use ferrod_store::MemberChange;
 
 use super::host::Host;
+use super::host::process;
 use super::invariants::Invariants;
 use super::plan::Plan;
-use super::process;
 use super::trace::Trace;
 use super::users::Users;
 use super::workload::Client;

@@ -11,9 +11,9 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, Streaming};
 use tonic_prost::ProstCodec;
 
-use crate::auth::{Token, token_refusal};
 use crate::method::Method;
 use crate::progress::CallProgress;
+use crate::token::{Token, token_refusal};
 use crate::{Client, Error};
 
 const KEEP_ALIVE: Method<LeaseKeepAliveRequest, LeaseKeepAliveResponse> =

@@ -14,9 +14,9 @@ use tonic::{Code, Status, Streaming};
 use tonic_prost::ProstCodec;
 
 use super::assembly::Assembly;
-use crate::auth::{Token, token_refusal};
 use crate::method::Method;
 use crate::progress::CallProgress;
+use crate::token::{Token, token_refusal};
 use crate::{Client, Error};
 
 const WATCH: Method<WatchRequest, WatchResponse> = Method::repeatable("/etcdserverpb.Watch/Watch");

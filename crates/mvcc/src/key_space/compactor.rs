@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::compaction_hashes::Span;
 use crate::flush_channel::ToFlusher;
+use crate::hash_kv::Span;
 use crate::index::Index;
 use crate::meta::Marks;
 

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use crate::backend::{Bucket, ReadTxn};
-use crate::compaction_hashes::Span;
+use crate::hash_kv::{HashKv, Span};
 use crate::meta;
 use crate::revision::encode_revision;
 use crate::row::KeyValue;
@@ -11,18 +11,6 @@ use crate::{Error, Reader, RecordKey, Revision, View};
 
 /// Number of rows that are read with one read transaction.
 const STEP_ROWS: usize = 10_000;
-
-/// A hash of the key space at a revision.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct HashKv {
-    /// CRC-32C.
-    pub hash: u32,
-    /// The latest compaction, on which the hash depends, or -1 if there was none. Only hashes with
-    /// the same value here can be compared.
-    pub compact_revision: i64,
-    /// The main revision for which the hash was computed.
-    pub hash_revision: i64,
-}
 
 /// Decides which rows of bucket `key` a hash includes.
 #[derive(Clone, Copy)]

@@ -15,7 +15,7 @@ use ferrod_logging::error_chain;
 use ferrod_node::MemberId;
 use ferrod_srv::ClusterService;
 
-use crate::error::Error;
+use crate::error::{DiscoveryFailure, Error};
 
 /// Registers a member, given by its id and its URLs as `name=url,name=url`, at a discovery service.
 /// Returns all members in the same form, as soon as they are complete.
@@ -25,9 +25,6 @@ pub type JoinByDiscovery =
         MemberId,
         String,
     ) -> Pin<Box<dyn Future<Output = Result<String, DiscoveryFailure>> + 's>>;
-
-/// Why the members could not be found by a discovery service.
-pub type DiscoveryFailure = Box<dyn std::error::Error + Send + Sync>;
 
 /// Returns the configuration with the members that were found; `None` if it names them itself.
 ///

@@ -2,7 +2,7 @@
 
 use super::{u32_at, u64_at};
 use crate::SegmentSeq;
-use crate::segment::Chain;
+use crate::format::Chain;
 
 pub(crate) const BATCH_HEADER_BYTES: usize = 48;
 pub(crate) const BATCH_MAGIC: &[u8; 4] = b"FBt1";

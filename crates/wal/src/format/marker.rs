@@ -1,7 +1,7 @@
 //! The proof that a batch was synced.
 
 use super::{MARKER_OFFSETS, u32_at, u64_at};
-use crate::segment::Chain;
+use crate::format::Chain;
 use crate::{Identity, SegmentSeq};
 
 pub(crate) const MARKER_BYTES: usize = 32;

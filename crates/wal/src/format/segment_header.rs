@@ -1,7 +1,7 @@
 //! The first bytes of a segment.
 
 use super::{DATA_OFFSET, VERSION, u32_at, u64_at};
-use crate::segment::Chain;
+use crate::format::Chain;
 use crate::{Identity, SegmentSeq};
 
 pub(crate) const SEGMENT_HEADER_BYTES: usize = 64;

@@ -8,8 +8,8 @@ use memchr::memmem;
 
 use super::End;
 use crate::error::io_error;
+use crate::format::Chain;
 use crate::format::{BATCH_HEADER_BYTES, BATCH_MAGIC, BatchHeader, Marker, u32_at};
-use crate::segment::Chain;
 use crate::{Error, Identity, SegmentSeq};
 
 /// How much of a file is read at once.

@@ -6,7 +6,7 @@ use ferrod_proto::etcdserverpb::RangeRequest;
 use ferrod_store::authorize;
 
 use super::{Event, Judged, World};
-use crate::process::Waiter;
+use crate::host::process::Waiter;
 use crate::users::{ReadDecision, recognise, user_of};
 use crate::workload::encode;
 

@@ -21,7 +21,7 @@ use tokio::sync::oneshot::error::TryRecvError;
 use super::heal::QUESTION;
 use super::members::LESSOR_READ;
 use super::{Event, Judged, World};
-use crate::process::{Clearing, Process, Waiter};
+use crate::host::process::{Clearing, Process, Waiter};
 use crate::workload::{self, Ask};
 
 /// A call that its client still waits for.

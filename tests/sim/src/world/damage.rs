@@ -11,8 +11,8 @@ use ferrod_mvcc::backend::Memory;
 use ferrod_node::{Dump, RECOVERY_VOTERS_MIN};
 
 use super::World;
+use crate::host::process;
 use crate::host::{Damage, Host};
-use crate::process;
 
 impl World {
     /// Kills a member, and damages what it has on disk.

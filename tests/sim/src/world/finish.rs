@@ -9,7 +9,7 @@ use ferrod_node::Role;
 
 use super::{Judged, World};
 use crate::host::Host;
-use crate::process::{ELECTION_TICKS, TICK};
+use crate::host::process::{ELECTION_TICKS, TICK};
 
 /// Time for the cluster to serve again: members start, three elections.
 fn recovery() -> Duration {

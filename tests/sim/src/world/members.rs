@@ -17,8 +17,8 @@ use ferrod_proto::etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest, LeaseR
 
 use super::{Event, Judged, World};
 use crate::host::Damage;
+use crate::host::process::{PendingRead, Process, Waiter};
 use crate::invariants::Hashed;
-use crate::process::{PendingRead, Process, Waiter};
 use crate::workload::encode;
 
 /// The leader looks so often for leases that have run out.

@@ -14,8 +14,8 @@ use ferrod_store::{Member, MemberChange, Members};
 
 use super::{Event, Judged, World};
 use crate::host::Host;
+use crate::host::process;
 use crate::plan::Trouble;
-use crate::process;
 
 /// Machines that are on, or soon may be.
 const HOSTS_MAX: usize = 6;

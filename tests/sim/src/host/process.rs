@@ -21,61 +21,61 @@ use ferrod_store::{ClusterView, Store};
 use ferrod_wal::Identity;
 use tokio::sync::oneshot;
 
-use super::host::{CLUSTER, Host};
-use super::plan::Plan;
-use super::recorder::{Notes, Recorder, State, Wire};
-use super::watching::Watching;
+use super::{CLUSTER, Host};
+use crate::plan::Plan;
+use crate::recorder::{Notes, Recorder, State, Wire};
+use crate::watching::Watching;
 
 /// Length of raft's tick.
-pub(super) const TICK: Duration = Duration::from_millis(100);
+pub(crate) const TICK: Duration = Duration::from_millis(100);
 
 /// Ticks of the shortest election timeout.
-pub(super) const ELECTION_TICKS: u32 = 10;
+pub(crate) const ELECTION_TICKS: u32 = 10;
 
 /// A linearizable read that waits for its index.
-pub(super) struct PendingRead {
-    pub(super) number: u64,
+pub(crate) struct PendingRead {
+    pub(crate) number: u64,
     /// The highest index that any member had applied when the read began.
-    pub(super) must_see: u64,
-    pub(super) result: oneshot::Receiver<ReadIndexResult>,
+    pub(crate) must_see: u64,
+    pub(crate) result: oneshot::Receiver<ReadIndexResult>,
 }
 
 /// A running member.
-pub(super) struct Process {
-    pub(super) executor: Executor<Recorder, Wire>,
-    pub(super) notes: Notes,
-    pub(super) views: Views,
-    pub(super) reader: Reader,
-    pub(super) flusher: Flusher,
-    pub(super) hasher: CompactionHasher,
-    pub(super) watching: Watching,
-    pub(super) lessor: Arc<Lessor>,
-    pub(super) cluster: ClusterView,
+pub(crate) struct Process {
+    pub(crate) executor: Executor<Recorder, Wire>,
+    pub(crate) notes: Notes,
+    pub(crate) views: Views,
+    pub(crate) reader: Reader,
+    pub(crate) flusher: Flusher,
+    pub(crate) hasher: CompactionHasher,
+    pub(crate) watching: Watching,
+    pub(crate) lessor: Arc<Lessor>,
+    pub(crate) cluster: ClusterView,
     /// Requests that wait for their entry: which call they answer.
-    pub(super) waiters: BTreeMap<u64, Waiter>,
-    pub(super) read_index: Arc<ReadIndexBatcher>,
+    pub(crate) waiters: BTreeMap<u64, Waiter>,
+    pub(crate) read_index: Arc<ReadIndexBatcher>,
     /// Linearizable reads that may not continue yet, by the number of their call.
-    pub(super) reads: Vec<PendingRead>,
+    pub(crate) reads: Vec<PendingRead>,
     /// Requests are numbered: member, boot, count.
     next_request: u64,
     /// When the node's next step is due, by the world's clock.
-    pub(super) node_at: Option<Duration>,
-    pub(super) writer_due: bool,
-    pub(super) applier_due: bool,
-    pub(super) flushed_at: Duration,
+    pub(crate) node_at: Option<Duration>,
+    pub(crate) writer_due: bool,
+    pub(crate) applier_due: bool,
+    pub(crate) flushed_at: Duration,
     /// Copies of the state that were offered to members.
-    pub(super) exports: BTreeMap<u64, Export>,
+    pub(crate) exports: BTreeMap<u64, Export>,
     /// The state that it began with.
-    pub(super) began: State,
+    pub(crate) began: State,
     /// The member that it remembers to have voted for in its term; 0 for none.
-    pub(super) vote: u64,
+    pub(crate) vote: u64,
     /// Index and term of the highest entry applied.
-    pub(super) applied: u64,
+    pub(crate) applied: u64,
 }
 
 /// The recipient of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Waiter {
+pub(crate) enum Waiter {
     /// A client's call.
     Call(u64),
     /// A call that renews a lease for so many seconds, once what was recorded of it is cleared.
@@ -86,10 +86,10 @@ pub(super) enum Waiter {
 
 /// A checkpoint of a lease that a renewal clears.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Clearing {
-    pub(super) lease: LeaseId,
-    pub(super) checkpoint: CheckpointId,
-    pub(super) term: Term,
+pub(crate) struct Clearing {
+    pub(crate) lease: LeaseId,
+    pub(crate) checkpoint: CheckpointId,
+    pub(crate) term: Term,
 }
 
 /// Leases of the workload live for a few seconds.
@@ -100,7 +100,7 @@ impl Process {
     ///
     /// # Errors
     /// Why it refuses to start.
-    pub(super) fn boot(host: &Host, plan: &Plan) -> Result<Process, String> {
+    pub(crate) fn boot(host: &Host, plan: &Plan) -> Result<Process, String> {
         let disk: Arc<dyn Disk> = host.disk.clone();
         let identity = Identity {
             cluster: CLUSTER,
@@ -206,7 +206,7 @@ impl Process {
     }
 
     /// A number that no other request has.
-    pub(super) fn new_request(&mut self) -> u64 {
+    pub(crate) fn new_request(&mut self) -> u64 {
         self.next_request += 1;
         self.next_request
     }
@@ -224,7 +224,7 @@ fn node_config(host: &Host, plan: &Plan) -> NodeConfig {
     config
 }
 
-pub(super) fn wal_options(plan: &Plan) -> ferrod_wal::WalOptions {
+pub(crate) fn wal_options(plan: &Plan) -> ferrod_wal::WalOptions {
     ferrod_wal::WalOptions {
         segment_bytes: plan.segment_bytes,
         ..ferrod_wal::WalOptions::default()
@@ -258,7 +258,7 @@ fn finish_install(host: &Host, wanted: Option<&SnapshotMeta>) -> Result<(), Stri
 }
 
 /// The index up to which a backend has applied the log.
-pub(super) fn applied_on(backend: &Memory) -> u64 {
+pub(crate) fn applied_on(backend: &Memory) -> u64 {
     let snapshot = backend.read_txn().expect("the memory can always be read");
     let row = snapshot.get(Bucket::Meta, b"consistent_index");
     let row = row.expect("the memory can always be read");
@@ -278,7 +278,7 @@ fn starting_point(store: &mut Store) -> Result<StartingPoint, String> {
 }
 
 /// An error with all its causes.
-pub(super) fn chain(error: &dyn std::error::Error) -> String {
+pub(crate) fn chain(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
     causes
         .map(ToString::to_string)
