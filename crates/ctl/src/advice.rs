@@ -48,9 +48,12 @@ fn for_refusal(error: ApiError) -> Option<&'static str> {
         ApiError::NoLeader
         | ApiError::Timeout
         | ApiError::TimeoutLeaderFailure
-        | ApiError::TimeoutConnectionLost
-        | ApiError::UnhealthyCluster => Some(
+        | ApiError::TimeoutConnectionLost => Some(
             "The cluster may have lost its majority. `endpoint status --cluster` shows which members answer.",
+        ),
+        ApiError::UnhealthyCluster => Some(
+            "A membership change needs members that have been connected for five seconds. After a start, wait and try again; \
+             `endpoint status --cluster` shows which members answer.",
         ),
         ApiError::UserNameIsEmpty => {
             Some("The cluster requires authentication. Use --user, and --password or a prompt.")
