@@ -40,3 +40,8 @@ pub use bucket::{Bucket, Buckets, Entries};
 pub use database::Database;
 pub use error::{Error, Fault};
 pub use ferrod_env::files::DropBehind;
+
+/// Compiles the example in the README.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;

@@ -71,3 +71,8 @@ pub use scrape::ScrapeMetrics;
 pub use server::{ClientRequests, Health, ServerMetrics, Success};
 pub use snapshot::SnapshotMetrics;
 pub use watch::WatchSending;
+
+/// Compiles the example in the README.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;

@@ -50,3 +50,8 @@ pub use compat::*;
 pub use error::Error;
 pub use etcd_database::{EtcdDatabase, Imported};
 pub use state::{Decoder, Header, Item, Position, Receiver, Sender, SnapshotRow, Totals};
+
+/// Compiles the example in the README.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;

@@ -67,3 +67,8 @@ pub use verify::Allowed;
 
 /// The name of HTTP/2 in the negotiation of the application protocol.
 pub const ALPN_HTTP2: &[u8] = b"h2";
+
+/// Compiles the example in the README.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;
