@@ -22,6 +22,8 @@ pub const SNAP: &str = "snap";
 pub const IDENTITY: &str = "identity";
 /// In `member`: counts the starts of the member.
 pub const BOOTS: &str = "boots";
+/// In `member`: the starts that did not end normally.
+pub const DEATHS: &str = "deaths";
 /// In `member`: the latest starts of the other members.
 pub const MET: &str = "met";
 /// In `member`: what the log began with.

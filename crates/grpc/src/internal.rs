@@ -14,7 +14,7 @@ pub use crate::limits::password_work::PasswordWork;
 pub use crate::limits::unfinished::{
     TooManyUnfinished, UnfinishedOfConnection, UnfinishedRequest, UnfinishedRequests,
 };
-pub use crate::limits::unsent::{Room, UnsentResponses};
+pub use crate::limits::unsent::{Headroom, UnsentResponses};
 pub use crate::service::{WorkerRuntime, service};
 pub use crate::serving::ServingState;
 pub use crate::spans::{SpanQueue, Tracer, export as export_spans};

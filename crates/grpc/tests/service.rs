@@ -6,11 +6,12 @@ use ferrod_config::{Config, ProcessInput, Startup};
 use ferrod_grpc::EtcdService;
 use ferrod_proto::etcdserverpb::auth_client::AuthClient;
 use ferrod_proto::etcdserverpb::kv_client::KvClient;
+use ferrod_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use ferrod_proto::etcdserverpb::watch_client::WatchClient;
 use ferrod_proto::etcdserverpb::watch_request::RequestUnion;
 use ferrod_proto::etcdserverpb::{
     AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest, AuthenticateRequest,
-    PutRequest, RangeRequest, WatchCreateRequest, WatchRequest, WatchResponse,
+    DefragmentRequest, PutRequest, RangeRequest, WatchCreateRequest, WatchRequest, WatchResponse,
 };
 use ferrod_server::EmbeddedMember;
 use futures_util::{StreamExt, stream};
@@ -143,6 +144,45 @@ async fn bad_requests_and_a_second_member_in_the_directory_are_refused() -> Outc
     let second = EmbeddedMember::start(config(dir.path(), &[])?).await;
     let error = ferrod_logging::error_chain(&second.unwrap_err());
     assert!(error.contains("lock"), "{error}");
+    Ok(member.stop().await?)
+}
+
+/// The call is given up, and the copy of the database goes on.
+#[tokio::test]
+async fn the_directory_is_released_after_a_running_defragmentation() -> Outcome {
+    let dir = tempfile::tempdir()?;
+    let member = EmbeddedMember::start(config(dir.path(), &[])?).await?;
+    let mut kv = KvClient::new(member.service());
+    for _ in 0..40 {
+        kv.put(put("key", &vec![7; 1 << 20])).await?;
+    }
+    let db = dir.path().join("member/db");
+    let names = || -> Outcome<Vec<String>> {
+        let name = |entry: std::io::Result<std::fs::DirEntry>| {
+            Ok(entry?.file_name().display().to_string())
+        };
+        std::fs::read_dir(&db)?.map(name).collect()
+    };
+    let before = names()?;
+    let mut maintenance = MaintenanceClient::new(member.service());
+    let begun = async {
+        while names().is_ok_and(|names| names == before) {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::select! {
+        done = maintenance.defragment(DefragmentRequest {}) => drop(done?),
+        () = begun => {}
+    }
+    member.stop().await?;
+    let after = names()?;
+    assert!(
+        after.iter().all(|name| !name.ends_with(".tmp")),
+        "{after:?}"
+    );
+    let member = EmbeddedMember::start(config(dir.path(), &[])?).await?;
+    let found = KvClient::new(member.service()).range(get("key")).await?;
+    assert_eq!(found.into_inner().kvs[0].version, 40);
     Ok(member.stop().await?)
 }
 

@@ -195,7 +195,7 @@ async fn renew(context: &PeerContext, body: Bytes) -> Reply {
         },
         Ok(_) => text(
             StatusCode::BAD_REQUEST,
-            &RequestError::NotPrimary.to_string(),
+            RequestError::NotPrimary.to_string(),
         ),
         Err(error) => text(StatusCode::BAD_REQUEST, error),
     }
@@ -230,7 +230,7 @@ async fn time_to_live(context: &PeerContext, body: Bytes) -> Reply {
         // Only the leader knows the remaining time.
         _ => text(
             StatusCode::INTERNAL_SERVER_ERROR,
-            &RequestError::NotPrimary.to_string(),
+            RequestError::NotPrimary.to_string(),
         ),
     }
 }

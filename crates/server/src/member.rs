@@ -4,6 +4,7 @@ mod announce;
 mod discovery;
 mod election;
 mod embedded;
+mod held_directory;
 mod host;
 mod join;
 mod level;
@@ -28,6 +29,7 @@ use ferrod_datadir::DataDir;
 use crate::error::Error;
 pub use discovery::JoinByDiscovery;
 pub use embedded::EmbeddedMember;
+use held_directory::HeldDirectory;
 use host::Host;
 use listeners::Listeners;
 use open::Opened;
@@ -73,17 +75,23 @@ fn run_in(
         .enable_all()
         .build()
         .map_err(|source| Error::system("start the runtime", source))?;
+    let (goes_on, mut held) = (matches!(host, Host::Program { .. }), None);
     // This is boxed so that it is compiled once, and not for each function of the runtime that
     // polls it.
-    let life: Pin<Box<dyn Future<Output = _>>> = Box::pin(live(host, config, join, release_memory));
+    let life: Pin<Box<dyn Future<Output = _>>> =
+        Box::pin(live(host, &mut held, config, join, release_memory));
     let ended = runtime.block_on(life);
     // Work on other threads, such as a look-up in DNS, is not worth waiting for.
     runtime.shutdown_background();
+    if let Some(held) = held.filter(|_| goes_on) {
+        held.release_when_unused();
+    }
     ended
 }
 
 async fn live(
     mut host: Host,
+    held: &mut Option<HeldDirectory>,
     config: &Config,
     join: JoinByDiscovery,
     release_memory: fn(),
@@ -97,20 +105,26 @@ async fn live(
     let Started {
         discovered,
         listeners,
-        dir: _locked,
+        dir,
         opened,
         initialized,
         first_count,
     } = started;
     let config = discovered.as_ref().unwrap_or(config);
+    let held = held.insert(HeldDirectory::new(dir, &opened.engine.backend));
     release_memory();
-    if config.storage.lock_memory {
-        memory::lock()?;
+    if config.storage.lock_memory
+        && let Err(error) = memory::lock()
+    {
+        held.is_closed = true;
+        let _after_the_first = opened.close(None);
+        return Err(error);
     }
     let members_count = opened.members_count().max(first_count);
     announce::server(&opened.engine);
     let mut service =
         RunningMember::begin(config, &host, opened, listeners, initialized, members_count)?;
+    held.is_closed = true;
     match service.serve(&mut host).await {
         Ok(ended) => service.stop(ended).await.map(|()| ended),
         Err(error) => {

@@ -33,7 +33,7 @@ use super::leader_check::LeaderCheck;
 use super::paced::paced;
 use super::reply::{self, ReplyBody};
 use super::status;
-use crate::limits::unsent::Room;
+use crate::limits::unsent::Headroom;
 use ferrod_engine::Engine;
 
 type Outcome<T> = Result<T, service::Error<Status>>;
@@ -107,7 +107,7 @@ pub(super) fn observe(calls: InnerCalls, request: &LeaderRequest) -> Response<Re
     let leaders = paced(
         Box::pin(leaders),
         limits.unsent_of_others.clone(),
-        Room::Little,
+        Headroom::Little,
     );
     reply::stream(leaders, worker.stopped())
 }

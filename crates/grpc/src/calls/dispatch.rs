@@ -37,7 +37,7 @@ use super::{
 use crate::audit::{Audited, AuditedCall};
 use crate::limits::connection::ConnectionLimits;
 use crate::limits::long_reads::SHORT_READ_BYTES;
-use crate::limits::unsent::{Room, SMALL_BYTES_MAX};
+use crate::limits::unsent::{Headroom, SMALL_BYTES_MAX};
 use crate::worker::Worker;
 
 /// Answers a gRPC call from the network. `common_name` is that of the client's certificate, if
@@ -282,11 +282,11 @@ impl Call {
         /// Enough for one of the largest values.
         const LITTLE_BYTES: u64 = 2 << 20;
         let unsent = &self.limits.unsent;
-        if !self.limits.unsent_of_others.has_room(Room::Little) {
+        if !self.limits.unsent_of_others.has_room(Headroom::Little) {
             0
-        } else if unsent.has_room(Room::Much) {
+        } else if unsent.has_room(Headroom::Much) {
             SHORT_READ_BYTES
-        } else if unsent.has_room(Room::Little) {
+        } else if unsent.has_room(Headroom::Little) {
             LITTLE_BYTES
         } else {
             SMALL_BYTES_MAX as u64
@@ -312,7 +312,7 @@ impl Call {
             let message = message.await?;
             self.limits
                 .unsent_of_others
-                .room(Room::Little)
+                .room(Headroom::Little)
                 .boxed()
                 .await;
             let request = self.decode(message, Q::decode)?;

@@ -22,7 +22,7 @@ use super::reply::ReplyBody;
 use super::request_body::{FramedMessages, RequestBody};
 use crate::limits::connection::{ConnectionLimits, HeldPermits};
 use crate::limits::unfinished::UnfinishedOfConnection;
-use crate::limits::unsent::{Room, UnsentResponse};
+use crate::limits::unsent::{Headroom, UnsentResponse};
 use crate::worker::Worker;
 use ferrod_engine::Engine;
 
@@ -139,7 +139,7 @@ impl InProcessClient {
     /// Waits until the client has read enough of earlier responses, and until this request may
     /// collect a list. Large reads wait for room by themselves.
     pub async fn room(&self) {
-        self.limits.unsent.room(Room::Much).await;
+        self.limits.unsent.room(Headroom::Much).await;
         if let Some(listing) = self.listing.upgrade() {
             listing
                 .get_or_init(|| self.limits.listings.acquire(1))

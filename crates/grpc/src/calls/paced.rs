@@ -11,13 +11,13 @@ use futures_util::{FutureExt, Stream, StreamExt, stream};
 use tonic::Status;
 
 use super::pieces::Pieces;
-use crate::limits::unsent::{Room, UnsentResponses};
+use crate::limits::unsent::{Headroom, UnsentResponses};
 
 /// The messages of `source`, which count as unsent. It is only polled while there is room.
 pub(super) fn paced(
     mut source: impl Stream<Item = Result<Pieces, Status>> + Send + Unpin,
     unsent: Arc<UnsentResponses>,
-    room: Room,
+    room: Headroom,
 ) -> impl Stream<Item = Result<Pieces, Status>> + Send {
     let mut waiting: Option<BoxFuture<'static, ()>> = None;
     stream::poll_fn(move |cx| {

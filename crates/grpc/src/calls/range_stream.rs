@@ -23,7 +23,7 @@ use super::pieces::Pieces;
 use super::range_reply::RangeReply;
 use super::reply::{self, ReplyBody};
 use super::status;
-use crate::limits::unsent::{Room, UnsentResponse};
+use crate::limits::unsent::{Headroom, UnsentResponse};
 use crate::worker::Worker;
 
 const FIRST_ROWS: usize = 10;
@@ -56,7 +56,7 @@ pub(super) async fn range_stream(
         ended: false,
         request,
     };
-    let rows = paced(rows, call.limits.unsent.clone(), Room::Much);
+    let rows = paced(rows, call.limits.unsent.clone(), Headroom::Much);
     Ok(reply::stream(rows, stopped))
 }
 

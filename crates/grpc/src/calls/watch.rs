@@ -36,7 +36,7 @@ use super::reply::{self, ReplyBody};
 use super::request_body::RequestBody;
 use super::status;
 use crate::audit::{AuditedCall, CallResult};
-use crate::limits::unsent::Room;
+use crate::limits::unsent::Headroom;
 use crate::worker::Worker;
 
 /// Size up to which messages are sent together.
@@ -71,7 +71,7 @@ pub(super) async fn watch(call: Call, body: RequestBody) -> Result<Response<Repl
         judged_at: worker.engine.cluster.auth_version(),
         worker,
     };
-    let watch = paced(watch, limits.unsent_of_others.clone(), Room::Little);
+    let watch = paced(watch, limits.unsent_of_others.clone(), Headroom::Little);
     Ok(reply::stream(watch, stopped))
 }
 

@@ -17,7 +17,7 @@ use super::propose::{LogRequest, mismatched};
 use super::reply::{self, ReplyBody};
 use super::status;
 use crate::limits::long_reads::SHORT_READ_BYTES;
-use crate::limits::unsent::Room;
+use crate::limits::unsent::Headroom;
 
 impl Call {
     /// Proposes a write of the user, and responds with its rows, which count as unsent from the
@@ -30,9 +30,9 @@ impl Call {
         request: Q,
     ) -> Result<Response<ReplyBody>, Status> {
         let (engine, unsent) = (&self.worker.engine, &self.limits.unsent_of_writes);
-        if !unsent.has_room(Room::Much) {
+        if !unsent.has_room(Headroom::Much) {
             // This is rare, and the future of each transaction would need space for it.
-            Box::pin(unsent.room(Room::Much)).await;
+            Box::pin(unsent.room(Headroom::Much)).await;
         }
         let rows: Arc<dyn ResponseMeter> = Arc::new(unsent.begin());
         let (completions, timeout) = (&self.worker.completions, self.options.timeout);

@@ -17,7 +17,7 @@ use ferrod_requests::RequestError;
 use tokio::sync::Semaphore;
 
 use crate::limits::connection::{ConnectionLimits, MemberLimits};
-use crate::limits::unsent::Room;
+use crate::limits::unsent::Headroom;
 
 /// Limit of the effort on the thread of the connection: about 5 ms, which suffices for 10,000 keys
 /// with values of 1 KiB.
@@ -117,11 +117,11 @@ impl LongReads {
             // The thread keeps the permits, because the read may outlive the call for a moment.
             let own_permit = limits.long_reads.0[at].clone().acquire_owned().await;
             let permit = loop {
-                limits.unsent_of_others.room(Room::Little).await;
-                limits.unsent.room(Room::Much).await;
+                limits.unsent_of_others.room(Headroom::Little).await;
+                limits.unsent.room(Headroom::Much).await;
                 let permit = self.permits.0[at].clone().acquire_owned().await;
                 // The reads that had the permit may have taken the room.
-                if limits.unsent.has_room(Room::Much) {
+                if limits.unsent.has_room(Headroom::Much) {
                     break permit;
                 }
             };

@@ -74,7 +74,7 @@ pub struct UnsentResponse {
 
 /// What a response may need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Room {
+pub enum Headroom {
     /// Any size.
     Much,
     /// About what the socket of a connection holds anyway. An idle connection always has that.
@@ -161,7 +161,7 @@ impl UnsentResponses {
     }
 
     /// Waits until clients have read enough of earlier responses.
-    pub async fn room(&self, room: Room) {
+    pub async fn room(&self, room: Headroom) {
         while !self.has_room(room) {
             // These are created first, so that no notification is missed.
             let here = self.has_shrunk.notified();
@@ -178,9 +178,9 @@ impl UnsentResponses {
     }
 
     /// Whether the client may get another response.
-    pub(crate) fn has_room(&self, room: Room) -> bool {
+    pub(crate) fn has_room(&self, room: Headroom) -> bool {
         let bytes = self.bytes();
-        let is_exempt = room == Room::Little && bytes < IDLE_BYTES_MAX;
+        let is_exempt = room == Headroom::Little && bytes < IDLE_BYTES_MAX;
         is_exempt || bytes < self.of_member.connection_bytes_max && !self.of_member.is_exceeded()
     }
 
@@ -245,7 +245,7 @@ impl UnsentResponse {
 
 impl ResponseMeter for UnsentResponse {
     fn has_room(&self) -> bool {
-        self.of.has_room(Room::Much)
+        self.of.has_room(Headroom::Much)
     }
 
     fn add(&self, bytes: usize) {

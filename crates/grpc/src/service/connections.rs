@@ -30,13 +30,15 @@ pub(super) struct Connections {
     by_address: Mutex<HashMap<Option<SocketAddr>, Weak<Connection>>>,
 }
 
+/// Ready when the client hardly reads, and others need the memory.
+pub(super) type Stalled = Shared<BoxFuture<'static, ()>>;
+
 /// What the running calls of one connection share.
 pub(super) struct Connection {
     pub(super) worker: Arc<Worker>,
     pub(super) handle: Handle,
     pub(super) limits: Arc<ConnectionLimits>,
-    /// Ready when the client hardly reads, and others need the memory.
-    pub(super) stalled: Shared<BoxFuture<'static, ()>>,
+    pub(super) stalled: Stalled,
     open: Arc<AtomicUsize>,
 }
 

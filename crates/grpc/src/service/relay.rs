@@ -15,9 +15,10 @@ use http::{Request, Response};
 use http_body::{Body as _, Frame};
 use http_body_util::{BodyExt, StreamBody};
 use tokio::sync::{mpsc, oneshot};
+use tonic::Status;
 use tonic::body::Body;
 
-use super::connections::Connection;
+use super::connections::{Connection, Stalled};
 use crate::calls::reply::{self, ReplyBody};
 use crate::calls::request_body::RequestBody;
 use crate::calls::{dispatch, status};
@@ -32,6 +33,9 @@ pub(super) fn call(
     request: Request<Body>,
 ) -> impl Future<Output = Response<Body>> + Send {
     let (respond, response) = oneshot::channel();
+    let stalled = connection
+        .as_ref()
+        .map(|connection| connection.stalled.clone());
     if let Some(connection) = connection {
         connection.handle.clone().spawn(async move {
             let overdue = async {
@@ -46,9 +50,19 @@ pub(super) fn call(
             }
         });
     }
-    async {
-        let stopped = |_| reply::error(&status::of(ApiError::Stopped)).map(|_| Body::empty());
-        response.await.unwrap_or_else(stopped)
+    async move {
+        let cut_off = |_| reply::error(&cut_off(stalled.as_ref())).map(|_| Body::empty());
+        response.await.unwrap_or_else(cut_off)
+    }
+}
+
+/// Why a call has ended before its response was complete.
+fn cut_off(stalled: Option<&Stalled>) -> Status {
+    match stalled.and_then(Stalled::peek) {
+        Some(()) => Status::resource_exhausted(
+            "the responses on this connection are not read, and others need the memory",
+        ),
+        None => status::of(ApiError::Stopped),
     }
 }
 
@@ -71,7 +85,10 @@ async fn answer(
     }
     let (frames, received) = mpsc::channel(1);
     // If the caller has gone, the channel is closed, too.
-    let _gone = respond.send(Response::from_parts(head, received_body(received)));
+    let _gone = respond.send(Response::from_parts(
+        head,
+        received_body(received, connection.stalled.clone()),
+    ));
     tokio::select! {
         biased;
         _ = send_body(body, &frames) => {}
@@ -90,7 +107,8 @@ async fn send_body(mut body: ReplyBody, frames: &mpsc::Sender<Frame<Bytes>>) -> 
             }
         };
         while pieces.has_remaining() {
-            let part = pieces.take_front(FRAME_BYTES_MAX);
+            // A slice would keep all of a large buffer in memory after the call is cut off.
+            let part = Bytes::copy_from_slice(&pieces.take_front(FRAME_BYTES_MAX));
             let bytes = part.len();
             frames.send(Frame::data(part)).await.ok()?;
             if let Some(unsent) = &pieces.unsent {
@@ -102,12 +120,12 @@ async fn send_body(mut body: ReplyBody, frames: &mpsc::Sender<Frame<Bytes>>) -> 
 }
 
 /// The frames up to the trailers. A call that was cut off gets trailers with an error.
-fn received_body(frames: mpsc::Receiver<Frame<Bytes>>) -> Body {
-    let frames = stream::unfold(Some(frames), |frames| async {
-        let mut frames = frames?;
-        let cut_off = || Frame::trailers(status::to_headers(&status::of(ApiError::Stopped)));
+fn received_body(frames: mpsc::Receiver<Frame<Bytes>>, stalled: Stalled) -> Body {
+    let frames = stream::unfold(Some((frames, stalled)), |open| async {
+        let (mut frames, stalled) = open?;
+        let cut_off = || Frame::trailers(status::to_headers(&cut_off(Some(&stalled))));
         let frame = frames.recv().await.unwrap_or_else(cut_off);
-        let rest = frame.is_data().then_some(frames);
+        let rest = frame.is_data().then_some((frames, stalled));
         Some((Ok::<_, Infallible>(frame), rest))
     });
     Body::new(StreamBody::new(frames))

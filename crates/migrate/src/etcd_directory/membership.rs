@@ -130,7 +130,7 @@ fn store(members: &BTreeMap<u64, Member>, database: &mut EtcdDatabase) -> Result
 }
 
 fn json(value: &impl Serialize) -> Result<Bytes, Error> {
-    let text = serde_json::to_vec(value).map_err(|error| Error::storage(error))?;
+    let text = serde_json::to_vec(value).map_err(Error::storage)?;
     Ok(text.into())
 }
 

@@ -245,7 +245,7 @@ fn each_row(
     visit: &mut dyn FnMut(Place) -> Result<(), WriteError>,
 ) -> Result<(), Error> {
     let unreadable = |error: ferrod_bolt::Error| Error::storage(error);
-    let mut visit = |place| visit(place).map_err(|error| Error::storage(error));
+    let mut visit = |place| visit(place).map_err(Error::storage);
     for found in database.buckets() {
         let (name, bucket) = found.map_err(unreadable)?;
         if name == META {

@@ -127,7 +127,7 @@ impl V2Keys {
             )));
         }
         let now = jiff::Timestamp::try_from(RealClock::new().wall());
-        let now = now.map_err(|error| Error::storage(error))?;
+        let now = now.map_err(Error::storage)?;
         let nodes = self.tree.alive_at(KEYS, now.as_nanosecond());
         let mut store = transactions::Trial::open(member_dir, database.size(), &state.entries)?;
         store.refuse_collisions(&nodes)?;

@@ -65,7 +65,8 @@ impl EmbeddedMember {
         self.service.clone()
     }
 
-    /// Completes the running calls, writes all data, and releases the data directory.
+    /// Completes the running calls, writes all data, and releases the data directory. A running
+    /// defragmentation is completed first.
     ///
     /// # Errors
     /// The error that has stopped the member before, or that of the log or the database.

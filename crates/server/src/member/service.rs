@@ -202,7 +202,7 @@ impl<'m> RunningMember<'m> {
         self.opened.services.write_call_records().await;
         // The last responses of this member and of others may depend on these tasks.
         drop(self.upkeep);
-        self.opened.close(self.peers)
+        self.opened.close(Some(self.peers))
     }
 }
 

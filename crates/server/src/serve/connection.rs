@@ -27,8 +27,8 @@ use crate::http_api::web_socket::{self, SessionSlot};
 use crate::http_api::{self, ByDefault, HttpState, Interfaces, Origins};
 use crate::probe::MemberProbe;
 use ferrod_grpc::internal::ConnectionLimits;
+use ferrod_grpc::internal::Headroom;
 use ferrod_grpc::internal::InProcessClient;
-use ferrod_grpc::internal::Room;
 use ferrod_grpc::internal::Worker;
 use ferrod_grpc::internal::dispatch;
 use ferrod_grpc::internal::reply::{self, ReplyBody};
@@ -277,7 +277,7 @@ impl ConnectionServer {
         if !is_grpc(&request) {
             let (request, limits) = (request.map(DrainedBody::from), client.limits.clone());
             let page = async move {
-                limits.unsent.room(Room::Little).await;
+                limits.unsent.room(Headroom::Little).await;
                 let response = self.answer_page(worker, client, request).await;
                 response.map(|body| counted(body, &limits))
             };

@@ -13,9 +13,9 @@ fn a_client_that_does_not_read_gets_no_further_responses() {
     let [unsent] = connections();
     assert!(unsent.add(100).is_none());
     let first = unsent.add(BYTES_MAX / 2);
-    assert!(unsent.room(Room::Much).now_or_never().is_some());
+    assert!(unsent.room(Headroom::Much).now_or_never().is_some());
     let second = unsent.add(BYTES_MAX);
-    let mut room = Box::pin(unsent.room(Room::Little));
+    let mut room = Box::pin(unsent.room(Headroom::Little));
     assert!((&mut room).now_or_never().is_none());
     drop(first);
     assert!((&mut room).now_or_never().is_none());
@@ -27,10 +27,10 @@ fn a_client_that_does_not_read_gets_no_further_responses() {
 fn it_takes_three_connections_to_hold_up_others() {
     let [a, b, c, other] = connections();
     let _huge = [a.add(10 * BYTES_MAX), b.add(10 * BYTES_MAX)];
-    assert!(other.has_room(Room::Much));
+    assert!(other.has_room(Headroom::Much));
     let third = c.add(IDLE_BYTES_MAX);
-    assert!(other.has_room(Room::Little) && !c.has_room(Room::Little));
-    let mut room = Box::pin(other.room(Room::Much));
+    assert!(other.has_room(Headroom::Little) && !c.has_room(Headroom::Little));
+    let mut room = Box::pin(other.room(Headroom::Much));
     assert!((&mut room).now_or_never().is_none());
     drop(third);
     assert!((&mut room).now_or_never().is_some());
@@ -42,7 +42,7 @@ async fn only_connections_that_hardly_read_make_room() {
     let [with_room] = connections();
     let _unread = [&stalled, &third, &with_room].map(|unsent| unsent.add(BYTES_MAX));
     let response = reading.add(BYTES_MAX).unwrap();
-    let mut waiting = Box::pin(idle.room(Room::Much));
+    let mut waiting = Box::pin(idle.room(Headroom::Much));
     assert!((&mut waiting).now_or_never().is_none());
     let not_in_the_way: [_; 3] = connections();
     let _also_unread = not_in_the_way
@@ -61,9 +61,9 @@ fn the_limits_shrink_with_the_memory() {
     let member = UnsentOfMember::new(Some(512 << 20));
     let [reader, first, second, third] = std::array::from_fn(|_| UnsentResponses::new(&member));
     let _unread = [first.add(32 << 20), second.add(BYTES_MAX)];
-    assert!(!first.has_room(Room::Much) && reader.has_room(Room::Much));
+    assert!(!first.has_room(Headroom::Much) && reader.has_room(Headroom::Much));
     let _more = third.add(1 << 20);
-    assert!(!reader.has_room(Room::Much));
+    assert!(!reader.has_room(Headroom::Much));
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn the_limit_grows_with_the_memory() {
         .iter()
         .map(|unsent| unsent.add(BYTES_MAX))
         .collect();
-    assert!(all[0].has_room(Room::Much));
+    assert!(all[0].has_room(Headroom::Much));
     let _more = all[0].add(IDLE_BYTES_MAX);
-    assert!(!all[0].has_room(Room::Much));
+    assert!(!all[0].has_room(Headroom::Much));
 }

@@ -71,6 +71,7 @@ pub(super) fn start(
     )?;
     // Before the log is changed: the member must not run without its audit log.
     let audit_log = shared.audit_log(config)?;
+    let passwords = users::passwords(config)?;
     let completion_queues: Vec<Arc<CompletionQueue>> =
         (0..runtimes).map(|_| Arc::default()).collect();
     let newcomer =
@@ -111,7 +112,10 @@ pub(super) fn start(
     .map_err(|source| of_node("start the log", source))?;
     let (clock, recovery) = (shared.clock.clone(), shared.recovery.clone());
     let hashing = corruption_check::start_hashing(&shared.views, clock, recovery);
-    let hashing = hashing.map_err(no_thread)?;
+    let hashing = match hashing {
+        Ok(hashing) => hashing,
+        Err(source) => return Err(no_thread(node, source)),
+    };
     let (requests, received_requests) = mpsc::channel(RECEIVED_REQUESTS_MAX);
     let memory = StartRecords {
         newcomer,
@@ -122,7 +126,6 @@ pub(super) fn start(
     let peers = Arc::new(shared.peers(config, node.handle(), memory, requests, dialer));
     let (renewals, renewals_inbox) = RenewalQueue::new();
     let (tracer, spans) = shared.tracer(config, random).unzip();
-    let passwords = users::passwords(config)?;
     let services = CallServices::new(
         PasswordWork::new(passwords, runtimes, config.request_timeout()),
         held_calls,
@@ -137,8 +140,11 @@ pub(super) fn start(
     let flush = FlushLoop::new(&engine, flusher, config.compaction.sleep_interval, fatal);
     let flush = std::thread::Builder::new()
         .name("flush".to_owned())
-        .spawn(move || flush.run())
-        .map_err(no_thread)?;
+        .spawn(move || flush.run());
+    let flush = match flush {
+        Ok(flush) => flush,
+        Err(source) => return Err(no_thread(node, source)),
+    };
     Ok(Opened {
         engine,
         services: Arc::new(services),
@@ -158,8 +164,10 @@ pub(super) fn start(
     })
 }
 
-fn no_thread(source: std::io::Error) -> Error {
-    Error::system("start a thread", source)
+/// Stops the node, whose threads would go on otherwise.
+fn no_thread(node: Node<Replica>, source: std::io::Error) -> OpenError {
+    let _after_the_first = node.stop();
+    Error::system("start a thread", source).into()
 }
 
 /// What a member knows about earlier starts of itself and the others.

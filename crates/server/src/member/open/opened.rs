@@ -107,16 +107,16 @@ impl Opened {
     ///
     /// # Errors
     /// The error of the log or the database.
-    pub(in super::super) fn close(self, peers: PeerThread) -> Result<(), Error> {
-        let machine = self
-            .node
-            .stop()
-            .map_err(|source| Error::system("stop the log", source))?;
+    pub(in super::super) fn close(self, peers: Option<PeerThread>) -> Result<(), Error> {
+        let machine = self.node.stop();
         // Until now, snapshots may have been read from the database or written to it.
-        peers.stop();
+        if let Some(peers) = peers {
+            peers.stop();
+        }
         // Both threads end when the key space is dropped.
-        drop(machine);
+        let stopped = machine.map(drop);
         let _panicked = (self.flush.join(), self.hashing.join());
+        stopped.map_err(|source| Error::system("stop the log", source))?;
         match &*self.fatal.borrow() {
             Some(text) => Err(Error::Fatal(text.clone())),
             None => Ok(()),

@@ -14,7 +14,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use ferrod_env::DiskFile as _;
 use ferrod_env::files::OwnerOnly as _;
 
-const FILE: &str = "deaths";
+const FILE: &str = ferrod_datadir::layout::DEATHS;
 const PERIOD: Duration = Duration::from_secs(600);
 /// Limit of recorded starts.
 const STARTS_MAX: usize = 8;
