@@ -102,6 +102,21 @@ fn command_sections(command: &Command, above: &[&str]) -> String {
     page
 }
 
+/// Replaces the templates of Prometheus, such as `{{ $labels.job }}`, with names in italics.
+fn with_placeholders(template: &str) -> String {
+    let mut parts = template.split("{{");
+    let mut line = text(parts.next().unwrap());
+    for part in parts {
+        let (inside, after) = part.split_once("}}").unwrap();
+        let variable = inside.split_whitespace().next().unwrap();
+        let name = variable
+            .trim_start_matches("$labels.")
+            .trim_start_matches('$');
+        line += &format!(" *{name}*{after}");
+    }
+    line.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 #[test]
 fn the_page_of_the_server_has_all_flags() {
     let mut page = String::new();
@@ -143,7 +158,7 @@ fn the_page_of_the_alerts_has_all_rules() {
         Yaml::load_from_str(include_str!("../../../deploy/prometheus/alerts.yaml")).unwrap();
     let groups = documents[0]["groups"].as_sequence().unwrap();
     let mut page =
-        "\n| Alert | Severity | Condition | For | What to do |\n|---|---|---|---|---|\n".to_owned();
+        "\n| Alert | Severity | Condition | For | Meaning |\n|---|---|---|---|---|\n".to_owned();
     for rule in groups
         .iter()
         .flat_map(|group| group["rules"].as_sequence().unwrap())
@@ -156,11 +171,12 @@ fn the_page_of_the_alerts_has_all_rules() {
                 .join(" ")
         };
         page += &format!(
-            "| {} | {} | {} | {} | {} |\n",
+            "| {} | {} | {} | {} | {}. {} |\n",
             word(&rule["alert"]),
             word(&rule["labels"]["severity"]),
             code(&word(&rule["expr"])),
             rule.as_mapping_get("for").map(word).unwrap_or_default(),
+            with_placeholders(&word(&rule["annotations"]["summary"])),
             text(&word(&rule["annotations"]["description"])),
         );
     }
