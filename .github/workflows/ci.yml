@@ -32,7 +32,7 @@ jobs:
     env: {CARGO_INCREMENTAL: 0}
     steps:
       - uses: actions/checkout@v6
-      # See README.md. Later versions than 3.x do not work.
+      # See docs/installation.md. Later versions than 3.x do not work.
       - if: runner.os == 'macOS'
         env: {GH_TOKEN: "${{ github.token }}"}
         run: |
