@@ -18,6 +18,10 @@ issue ca
 issue server "${signed[@]}" -addext subjectAltName=IP:10.0.0.1
 issue billing "${signed[@]}"
 issue root "${signed[@]}"
+for command in 'user add root:PASSWORD' 'role list'; do
+  # shellcheck disable=SC2086 # The command has several words.
+  ETCDCTL_COMMAND_TIMEOUT=100ms refuses 'No answer from 127.0.0.1:2379' timeout 60 ferroctl $command
+done
 ferrod --listen-client-urls=http://127.0.0.1:2379,https://10.0.0.1:2379 \
   --advertise-client-urls=https://10.0.0.1:2379 --cert-file=server.pem --key-file=server-key.pem \
   --client-cert-auth --trusted-ca-file=ca.pem --bcrypt-cost=4 2>ferrod.log &

@@ -179,6 +179,7 @@ impl<'a, 'b> Session<'a, 'b> {
         let timeout = match timeout {
             Timeout::Flag => Some(from_flag),
             Timeout::FlagOrEnvironment => Some(settings.timeout),
+            Timeout::OnlyAsFerroctl => (self.program == FERROCTL).then_some(settings.timeout),
             Timeout::Never => None,
         };
         Ok((settings.client(timeout).await?, settings.style))
@@ -226,6 +227,8 @@ pub(crate) enum Timeout {
     Flag,
     /// The flag or the environment.
     FlagOrEnvironment,
+    /// The flag or the environment. Under the name `etcdctl`, there is no limit, as in that program.
+    OnlyAsFerroctl,
     /// No limit.
     Never,
 }

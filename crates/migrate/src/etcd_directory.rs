@@ -164,6 +164,7 @@ impl State {
     /// Writes a log that begins behind the applied entry, as if the database had come from a
     /// leader.
     fn write_log(self, dir: &Path, conf: ConfState) -> Result<(), Error> {
+        import::create_wal_dir(dir)?;
         let (disk, options) = (Arc::new(RealDisk), WalOptions::default());
         let mut log =
             DurableLog::create(disk, dir, options, self.identity, &[]).map_err(Error::storage)?;

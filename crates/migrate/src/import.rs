@@ -1,9 +1,11 @@
 //! Copies etcd's database into a new store.
 
+use std::fs::DirBuilder;
 use std::path::Path;
 use std::sync::Arc;
 
 use ferrod_datadir::layout;
+use ferrod_env::files::OwnerOnly as _;
 use ferrod_logging::error_chain;
 use ferrod_mvcc::EntryId;
 use ferrod_mvcc::backend::{Backend, Lmdb, LmdbOptions};
@@ -52,4 +54,10 @@ pub(crate) fn import(
     let opened = Store::open(backend, ferrod_mvcc::KeySpaceOptions::default());
     opened.map(drop).map_err(Error::storage)?;
     Ok(imported)
+}
+
+/// Creates the directory of a log that only its owner may read, as the server does.
+pub(crate) fn create_wal_dir(dir: &Path) -> Result<(), Error> {
+    let created = DirBuilder::new().recursive(true).owner_only().create(dir);
+    created.map_err(|error| Error::file("mkdir", dir, error))
 }

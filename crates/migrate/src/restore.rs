@@ -135,6 +135,7 @@ fn begin_log(cluster: &InitialCluster, new: &NewDataDir) -> Result<(), Error> {
         .iter()
         .map(InitialMember::conf_change)
         .collect();
+    import::create_wal_dir(new.wal())?;
     let (disk, options) = (Arc::new(RealDisk), WalOptions::default());
     DurableLog::create(disk, new.wal(), options, identity, &first)
         .map(drop)

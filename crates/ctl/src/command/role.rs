@@ -17,26 +17,26 @@ pub(super) async fn run(command: RoleCommand, session: &mut Session<'_, '_>) -> 
     match command {
         RoleCommand::Add(args) => {
             let role = name("add", &args)?;
-            let (client, style) = session.client(Timeout::Never).await?;
+            let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
             let header = client.role_add(&role).await?.header;
             let text = format!("Role {role} created");
             session.show(&Done { text, header }, &style)
         }
         RoleCommand::Delete(args) => {
             let role = name("delete", &args)?;
-            let (client, style) = session.client(Timeout::Never).await?;
+            let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
             let header = client.role_delete(&role).await?.header;
             let text = format!("Role {role} deleted");
             session.show(&Done { text, header }, &style)
         }
         RoleCommand::Get(args) => {
             let name = name("get", &args)?;
-            let (client, style) = session.client(Timeout::Never).await?;
+            let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
             let answer = client.role_get(&name).await?;
             session.show(&RolePermissions { name, answer }, &style)
         }
         RoleCommand::List(args) if args.words.is_empty() => {
-            let (client, style) = session.client(Timeout::Never).await?;
+            let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
             let answer = client.role_list().await?;
             session.show(&answer, &style)
         }
@@ -72,7 +72,7 @@ async fn grant(args: RolePermission, session: &mut Session<'_, '_>) -> Result<()
         range_end,
     };
     let role = text(role);
-    let (client, style) = session.client(Timeout::Never).await?;
+    let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
     let answer = client.role_grant_permission(&role, permission).await?;
     let done = Done {
         text: format!("Role {role} updated"),
@@ -101,7 +101,7 @@ async fn revoke(args: RolePermission, session: &mut Session<'_, '_>) -> Result<(
     let keys = range(key, end.first(), &args)?;
     let (_, range_end) = keys.clone().into_parts();
     let role = text(role);
-    let (client, style) = session.client(Timeout::Never).await?;
+    let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
     let answer = client.role_revoke_permission(&role, keys).await?;
     // The key as it was typed: an empty one was sent as a zero byte.
     let key = bytes(key.clone());

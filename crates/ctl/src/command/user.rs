@@ -14,7 +14,7 @@ pub(super) async fn run(command: UserCommand, session: &mut Session<'_, '_>) -> 
         UserCommand::Add(args) => add(args, session).await,
         UserCommand::Delete(args) => {
             let name = name("delete", &args.words)?;
-            let (client, style) = session.client(Timeout::Never).await?;
+            let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
             let header = client.user_delete(&name).await?.header;
             let text = format!("User {name} deleted");
             session.show(&Done { text, header }, &style)
@@ -25,13 +25,13 @@ pub(super) async fn run(command: UserCommand, session: &mut Session<'_, '_>) -> 
                 &args,
                 "user grant command requires user name and role name as its argument",
             )?;
-            let (client, style) = session.client(Timeout::Never).await?;
+            let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
             let header = client.user_grant_role(&user, &role).await?.header;
             let text = format!("Role {role} is granted to user {user}");
             session.show(&Done { text, header }, &style)
         }
         UserCommand::List(args) if args.words.is_empty() => {
-            let (client, style) = session.client(Timeout::Never).await?;
+            let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
             let answer = client.user_list().await?;
             session.show(&answer, &style)
         }
@@ -44,7 +44,7 @@ pub(super) async fn run(command: UserCommand, session: &mut Session<'_, '_>) -> 
                 &args,
                 "user revoke-role requires user name and role name as its argument",
             )?;
-            let (client, style) = session.client(Timeout::Never).await?;
+            let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
             let header = client.user_revoke_role(&user, &role).await?.header;
             let text = format!("Role {role} is revoked from user {user}");
             session.show(&Done { text, header }, &style)
@@ -91,7 +91,7 @@ async fn add(args: UserAdd, session: &mut Session<'_, '_>) -> Result<(), Error> 
         }),
         ..Default::default()
     };
-    let (client, style) = session.client(Timeout::Never).await?;
+    let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
     let header = client.user_add(request).await?.header;
     let text = format!("User {name} created");
     session.show(&Done { text, header }, &style)
@@ -100,7 +100,7 @@ async fn add(args: UserAdd, session: &mut Session<'_, '_>) -> Result<(), Error> 
 async fn change_password(args: UserPasswd, session: &mut Session<'_, '_>) -> Result<(), Error> {
     let name = name("passwd", &args.words)?;
     let password = new_password(&name, args.interactive, session)?;
-    let (client, style) = session.client(Timeout::Never).await?;
+    let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
     let header = client.user_change_password(name, password).await?.header;
     let text = "Password updated".to_owned();
     session.show(&Done { text, header }, &style)
@@ -130,7 +130,7 @@ fn new_password(
 /// Prints the roles of a user, with `--detail` also their permissions.
 async fn get(args: UserGet, session: &mut Session<'_, '_>) -> Result<(), Error> {
     let name = name("get", &args.words)?;
-    let (client, style) = session.client(Timeout::Never).await?;
+    let (client, style) = session.client(Timeout::OnlyAsFerroctl).await?;
     let answer = client.user_get(&name).await?;
     if !args.detail {
         return session.show(&UserRoles { name, answer }, &style);
