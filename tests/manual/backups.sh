@@ -25,10 +25,12 @@ stop_all
 block '--data-dir /var/lib/ferrod'
 prints '"revision":3,' ferroctl snapshot status backup.db --write-out=json
 
-block '--backup-dir' 2>scheduled.log &
-await curl -fsS http://127.0.0.1:2379/health
+ferroctl snapshot restore backup.db --data-dir restored
+prints 700 stat -c %a restored/member/wal
+
+block ETCD_BACKUP_DIR
 await test -d /var/backups/ferrod
-stop_all
+systemctl stop ferrod
 
 # With the page's interval, the first backup can take a minute.
 ferrod --backup-dir=/var/backups/ferrod --backup-interval=1s --backup-keep=0 2>scheduled.log &
