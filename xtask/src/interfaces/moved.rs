@@ -33,6 +33,10 @@ pub(super) fn exported(description: &Value) -> BTreeMap<String, BTreeSet<String>
 /// The name at the root of the crate, if the break is that this, or an item below it, is missing.
 pub(super) fn missing_name(found: &str) -> Option<&str> {
     let (lint, item) = found.split_once(": ")?;
+    // Constants are reported without their path.
+    if lint == "pub_module_level_const_missing" {
+        return Some(item);
+    }
     let path = item
         .split_once("ferrod_")
         .filter(|_| lint.ends_with("_missing"))?
@@ -66,6 +70,7 @@ mod tests {
             missing_name("function_missing: function ferrod_a::b::c"),
             Some("b")
         );
+        assert_eq!(missing_name("pub_module_level_const_missing: B"), Some("B"));
         assert_eq!(missing_name("enum_variant_missing: variant B::C"), None);
         assert_eq!(
             missing_name("function_parameter_count_changed: ferrod_a::b now takes 2"),
