@@ -116,6 +116,9 @@ fn starts(layer: &[u8], settings: &Settings, folder: &Path) -> Result<()> {
         let version = shell::output(&mut command)?;
         ensure!(version.contains(VERSION), "{name} says {version}");
     }
+    // Every container engine adds this file.
+    std::fs::create_dir_all(files.join("etc"))?;
+    std::fs::write(files.join("etc/hosts"), "127.0.0.1 localhost\n")?;
     first_put::serve(&Path::new("/").join(BIN), Some(&files))?;
     Ok(std::fs::remove_dir_all(files)?)
 }
