@@ -217,9 +217,19 @@ const tests = {
     await checkAccess(page, 'leases');
   },
 
+  async 'usage leads from a prefix to its keys'(browser) {
+    await api('kv/put', { key: base64('/<b>filled/deep/key'), value: base64('x'.repeat(5000)) });
+    const page = await open(browser);
+    await view(page, '#usage');
+    await page.getByRole('link', { name: '/<b>filled/', exact: true }).click();
+    await page.getByRole('row', { name: /^\/<b>filled\/deep\/ 1 4\.9/ }).waitFor();
+    await page.getByRole('row', { name: /^127\.0\.0\.1 \/<b>filled\/deep\/ 1 1 / }).waitFor();
+    await checkAccess(page, 'usage');
+  },
+
   async 'a phone in the dark shows everything'(browser) {
     const page = await open(browser, { viewport: { width: 390, height: 800 }, colorScheme: 'dark', hasTouch: true });
-    for (const hash of ['#latency', '#cluster', '#key/%2Fconfig%2Fshop.json', '#leases', '#users']) {
+    for (const hash of ['#latency', '#cluster', '#key/%2Fconfig%2Fshop.json', '#leases', '#usage', '#users']) {
       await view(page, hash);
       await page.waitForLoadState('networkidle').catch(() => {});
       const width = await page.evaluate(() => document.documentElement.scrollWidth);

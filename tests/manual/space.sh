@@ -20,6 +20,10 @@ prints 'etcdserver: mvcc: database space exceeded' cat written
 prints NOSPACE ferroctl alarm list
 prints key ferroctl get key --keys-only
 
+block 'ferroctl usage /'
+block 'ferroctl usage --callers'
+prints 127.0.0.1 ferroctl usage --callers
+
 block 'alarm disarm'
 [[ -z $(ferroctl alarm list) ]] || fail "the alarm stays"
 prints OK ferroctl put key <value

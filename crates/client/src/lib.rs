@@ -73,6 +73,8 @@ pub use page::read_page;
 pub use range_stream::RangeStream;
 pub use session::LeaseSession;
 pub use snapshot::SnapshotStream;
+/// The status code in [`Error::Status`].
+pub use tonic::Code;
 pub use watch::{WatchHandle, Watcher, cancel_cause, is_progress_notification};
 
 #[cfg(test)]
@@ -89,6 +91,7 @@ pub mod proto {
     pub use ferrod_proto::authpb;
     pub use ferrod_proto::etcdserverpb::*;
     pub use ferrod_proto::mvccpb::{Event, KeyValue, event::EventType};
+    pub use ferrod_proto::usage;
 }
 
 /// Compiles the example in the README.

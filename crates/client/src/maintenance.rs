@@ -6,6 +6,7 @@ use ferrod_proto::etcdserverpb::{
     MoveLeaderRequest, MoveLeaderResponse, StatusRequest, StatusResponse,
     alarm_request::AlarmAction,
 };
+use ferrod_proto::usage::{UsageRequest, UsageResponse};
 
 use crate::method::Method;
 use crate::{Client, Error};
@@ -14,6 +15,8 @@ const ALARM: Method<AlarmRequest, AlarmResponse> =
     Method::repeatable("/etcdserverpb.Maintenance/Alarm");
 const STATUS: Method<StatusRequest, StatusResponse> =
     Method::repeatable("/etcdserverpb.Maintenance/Status");
+const USAGE: Method<UsageRequest, UsageResponse> =
+    Method::repeatable("/ferrod.usage.v1.Usage/Report");
 const HASH: Method<HashRequest, HashResponse> =
     Method::repeatable("/etcdserverpb.Maintenance/Hash");
 const HASH_KV: Method<HashKvRequest, HashKvResponse> =
@@ -31,6 +34,12 @@ impl Client {
     /// Version, sizes, leader and raft progress of the answering member.
     pub async fn status(&self) -> Result<StatusResponse, Error> {
         self.unary(STATUS, StatusRequest {}).await
+    }
+
+    /// Keys and bytes by prefix, and the calls of the answering member by caller. Only ferrod has
+    /// this method.
+    pub async fn usage(&self, request: UsageRequest) -> Result<UsageResponse, Error> {
+        self.unary(USAGE, request).await
     }
 
     /// Hash of the whole backend of the answering member.

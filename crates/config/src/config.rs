@@ -69,6 +69,12 @@ pub struct Config {
     pub downgrade_check_time: Option<Duration>,
     /// The highest level to which this member lets the cluster be raised; `None` means no limit.
     pub cluster_level_max: Option<u32>,
+    /// Whether values are compressed in the database and in snapshots, once the level allows it.
+    pub backend_compression: bool,
+    /// Bytes of rows between two checkpoints of the key index; `None` means that there are none.
+    pub index_checkpoint_bytes: Option<u64>,
+    /// How long half of the database file must be free before it is shrunk; `None` means never.
+    pub auto_defrag_delay: Option<Duration>,
     /// Feature gates.
     pub gates: FeatureGates,
     /// `--max-snapshots`, which is only logged.

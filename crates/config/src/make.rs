@@ -155,6 +155,12 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
         cluster_level_max: u32::try_from(options.max_cluster_level)
             .ok()
             .filter(|level| *level > 0),
+        index_checkpoint_bytes: Some(options.index_checkpoint_bytes).filter(|bytes| *bytes > 0),
+        backend_compression: options.backend_compression,
+        auto_defrag_delay: options
+            .auto_defrag_delay
+            .is_positive()
+            .then(|| options.auto_defrag_delay.to_std()),
         downgrade_check_time: options
             .downgrade_check_time
             .is_positive()

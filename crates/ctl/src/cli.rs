@@ -110,6 +110,9 @@ pub(crate) enum Command {
     /// Shows the key space as a directory tree, with key counts and sizes
     #[command(override_usage = "tree [options] [directory]")]
     Tree(Tree),
+    /// Shows which prefixes fill the database, or who sends the requests
+    #[command(override_usage = "usage [options] [prefix]")]
+    Usage(Usage),
     /// Runs a transaction read from standard input
     #[command(override_usage = "txn [options]")]
     Txn(TxnOptions),
@@ -232,9 +235,24 @@ pub(crate) struct Top {
     /// Use the endpoints of all members of the cluster
     #[arg(long)]
     pub(crate) cluster: bool,
-    /// Do not track the most written keys, so that the server need not stream every change
+    /// Do not show callers and the most written prefixes; etcd streams every change for those
     #[arg(long)]
     pub(crate) no_keys: bool,
+    #[arg(hide = true)]
+    pub(crate) words: Vec<OsString>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Usage {
+    /// Show requests, bytes and time by caller and prefix, since each member has started
+    #[arg(long)]
+    pub(crate) callers: bool,
+    /// With --callers, use the endpoints of all members of the cluster
+    #[arg(long)]
+    pub(crate) cluster: bool,
+    /// Maximum number of rows
+    #[arg(long, value_name = "int", default_value = "20", value_parser = clap::value_parser!(u32).range(1..=1000))]
+    pub(crate) limit: u32,
     #[arg(hide = true)]
     pub(crate) words: Vec<OsString>,
 }

@@ -27,6 +27,7 @@ mod snapshot_save;
 mod top;
 mod tree;
 mod txn;
+mod usage;
 mod user;
 mod version;
 mod watch;
@@ -99,6 +100,7 @@ pub(crate) async fn run(command: Command, session: &mut Session<'_, '_>) -> Resu
             SnapshotCommand::Save(args) => snapshot_save::save(args, session).await,
             SnapshotCommand::Status(args) => offline::status(args, session),
         },
+        Command::Usage(args) => usage::run(args, session).await,
         Command::Top(args) => top::run(args, session).await,
         Command::Tree(args) => tree::run(args, session).await,
         Command::Txn(args) => txn::run(args, session).await,

@@ -29,6 +29,7 @@ mod error;
 mod names;
 mod program;
 
+mod callers;
 mod cli;
 mod help;
 mod syntax;

@@ -29,6 +29,7 @@ mod member_change;
 mod snapshot;
 mod table;
 mod txn;
+mod usage;
 mod watch;
 
 pub(crate) use auth::{Done, RolePermissions, UserRoles, open_or_closed};
@@ -39,3 +40,4 @@ pub(crate) use format::{Format, Printable, Style, print};
 pub(crate) use lease::{Revoked, TimeToLive};
 pub(crate) use member_change::{Added, LeaderMoved, MemberDone};
 pub(crate) use snapshot::SnapshotStatus;
+pub(crate) use usage::{CallerRows, PrefixRows};

@@ -39,13 +39,14 @@ export function logOut() {
   sessionStorage.removeItem(USER);
 }
 
+/** Posts a request to a method, or gets a path if there is no request. */
 async function send(method, request, signal) {
   const headers = { 'content-type': 'application/json' };
   const token = sessionStorage.getItem(TOKEN);
   if (token) headers.authorization = token;
   let response;
   try {
-    response = await fetch(`v3/${method}`, { method: 'POST', headers, body: JSON.stringify(request), signal });
+    response = await (request ? fetch(`v3/${method}`, { method: 'POST', headers, body: JSON.stringify(request), signal }) : fetch(method, { headers, signal }));
   } catch (error) {
     if (signal?.aborted) throw error;
     throw new CallError('This member does not answer.', 'unreachable');
@@ -64,6 +65,12 @@ async function send(method, request, signal) {
 /** Calls a method, such as `kv/range`. */
 export async function call(method, request = {}, signal = undefined) {
   return (await send(method, request, signal)).json();
+}
+
+/** Keys and bytes below a prefix, and the callers of this member. */
+export async function usage(prefix, signal) {
+  const escaped = [...prefix].map((byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, '0')}`).join('');
+  return (await send(`usage?prefix=${escaped}`, null, signal)).json();
 }
 
 /** The messages of a stream, such as `watch`. */

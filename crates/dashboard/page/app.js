@@ -7,9 +7,10 @@ import * as keys from './keys.js';
 import * as latency from './latency.js';
 import * as leases from './leases.js';
 import * as members from './members.js';
+import * as usage from './usage.js';
 import * as users from './users.js';
 
-const VIEWS = { latency, cluster: members, keys, leases, users };
+const VIEWS = { latency, cluster: members, keys, leases, usage, users };
 /** A single key has an address too. */
 const KEY = 'key';
 /** Views that need only metrics. */

@@ -36,7 +36,7 @@ export async function show({ main, cluster, live, may, signal, attempt, again })
   const alarm = ({ memberID, alarm: kind }) => {
     const member = members.find(({ ID }) => ID === memberID);
     const advice = {
-      NOSPACE: 'The database has reached its quota, so only reads and deletions work. Delete keys, compact, defragment, and then disarm the alarm.',
+      NOSPACE: 'The database has reached its quota, so only reads and deletions work. See under Usage what fills it, delete keys, compact, and then disarm the alarm.',
       CORRUPT: 'The data of this member differ from the others. Remove it, delete its data directory, and add it again.',
     }[kind];
     const question = {

@@ -42,7 +42,7 @@ macro_rules! files {
 const FILES: &[(&str, &[u8])] = files![
     "index.html" "style.css" "icon.svg"
     "app.js" "api.js" "bytes.js" "chart.js" "cluster.js" "difference.js" "dom.js" "keys.js" "kubernetes.js" "latency.js" "leases.js"
-    "levels.js" "members.js" "units.js" "users.js" "value.js" "values.js" "verdict.js"
+    "levels.js" "members.js" "units.js" "usage.js" "users.js" "value.js" "values.js" "verdict.js"
 ];
 
 /// The response for a path below `/dashboard`. `None` if there is no such file.

@@ -11,12 +11,16 @@
 //! alarm names the others. Each of them verifies this, and recovers from its peers (`report.rs`).
 //! Without a majority, the alarm names no member.
 //!
+//! Those hashes read all rows. Large stores are compared by the digests of their key indexes instead
+//! (`digests.rs`), in the same way.
+//!
 //! Hashes cover only keys, and take long. So a starting member first compares a summary of its whole
 //! state (`summaries.rs`).
 //!
 //! Source: etcd's corruption checks, and fault D-23.
 
 mod comparison;
+mod digests;
 mod hashes;
 mod hashing;
 mod joining;
@@ -27,7 +31,7 @@ mod summary_verdict;
 mod verdict;
 
 pub use comparison::{check_before_serving, compare, request_comparison};
-pub use hashing::start as start_hashing;
+pub use hashing::{start as start_hashing, start_while_small as start_hashing_while_small};
 pub use summaries::SummaryComparison;
 
 use std::collections::BTreeSet;
@@ -93,4 +97,13 @@ pub(crate) struct HashPoint {
     pub(crate) revision: i64,
     /// The latest compaction that the hash includes; -1 for none.
     pub(crate) compacted: i64,
+}
+
+/// The point of the newest state.
+fn newest(engine: &Engine) -> HashPoint {
+    let view = engine.views.load();
+    HashPoint {
+        revision: view.revision(),
+        compacted: view.compacted(),
+    }
 }

@@ -1,11 +1,12 @@
 //! What a member does for a request, whichever protocol has brought it: proposals, linearizable
-//! reads, leases, membership changes and the quota. Also the thread that writes the database, and
+//! reads, leases, membership changes and the quota. Also the thread that writes the database, its upkeep, and
 //! the comparison of members.
 //!
 //! Start reading at [`Engine`]. It reaches other members only through [`ferrod_requests::Peers`].
 //! `ferrod-server` creates it, and `ferrod-grpc` calls it.
 
 pub mod corruption_check;
+pub mod database;
 
 mod engine;
 mod request_ids;

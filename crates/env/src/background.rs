@@ -1,7 +1,7 @@
-//! Runs work on separate threads with a lower priority, so that it does not delay requests of
-//! clients.
+//! Runs work on separate threads so that it does not delay requests of clients.
 
 use std::future::Future;
+use std::sync::LazyLock;
 
 use tokio::sync::oneshot;
 
@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 /// time of another one.
 const NICENESS: i32 = 10;
 
-/// Runs `work` on a new thread with this name, which has at most 15 bytes. Threads that it creates
+/// Runs `work` on a new thread with a lower priority and this name, which has at most 15 bytes. Threads that it creates
 /// inherit the priority. Returns `None` if the thread cannot be created.
 ///
 /// The work begins immediately, and continues if the future is dropped.
@@ -26,6 +26,35 @@ pub fn run<T: Send + 'static>(
     });
     if let Err(error) = started {
         tracing::warn!(%error, thread = name, "failed to start a thread");
+    }
+    async { told.await.ok() }
+}
+
+/// Number of threads for [`wait_for_disk`], which is the number of reads that a disk gets at once.
+pub const DISK_THREADS: usize = 16;
+
+type Job = Box<dyn FnOnce() + Send>;
+
+/// Runs short `work` that mostly waits for the disk, on one of a few threads with the normal
+/// priority. They start when they are first needed, and stay. Without any, the caller does the work.
+pub fn wait_for_disk<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> impl Future<Output = Option<T>> {
+    static JOBS: LazyLock<crossbeam_channel::Sender<Job>> = LazyLock::new(|| {
+        let (jobs, queue) = crossbeam_channel::unbounded::<Job>();
+        for queue in vec![queue; DISK_THREADS] {
+            let thread = std::thread::Builder::new().name("cold-read".to_owned());
+            if let Err(error) = thread.spawn(move || queue.iter().for_each(|job| job())) {
+                tracing::warn!(%error, thread = "cold-read", "failed to start a thread");
+            }
+        }
+        jobs
+    });
+    let (tell, told) = oneshot::channel();
+    // The caller may not wait any more.
+    let job: Job = Box::new(move || drop(tell.send(work())));
+    if let Err(refused) = JOBS.send(job) {
+        refused.into_inner()();
     }
     async { told.await.ok() }
 }

@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use crate::audit::AuditLog;
+use crate::callers::Callers;
 use crate::limits::password_work::PasswordWork;
 use crate::serving::ServingState;
 use crate::spans::Tracer;
@@ -22,6 +24,10 @@ pub struct CallServices {
     pub(crate) tracer: Option<Arc<Tracer>>,
     /// What health checks are told.
     pub(crate) serving: ServingState,
+    /// The table of each runtime.
+    pub(crate) callers: Mutex<Vec<Arc<Callers>>>,
+    /// The permit to look at the children of a prefix.
+    pub(crate) usage_permit: Arc<Semaphore>,
 }
 
 impl CallServices {
@@ -40,6 +46,8 @@ impl CallServices {
             audit_log: audit_log.map(Arc::new),
             tracer: tracer.map(Arc::new),
             serving,
+            callers: Mutex::default(),
+            usage_permit: Arc::new(Semaphore::new(1)),
         }
     }
 

@@ -1,5 +1,6 @@
 //! The gRPC services. They use hyper directly, with the message types of `ferrod-proto`.
 
+mod account;
 mod auth;
 mod authorize;
 pub(crate) mod call;
@@ -28,6 +29,7 @@ pub(crate) mod request_body;
 mod slow_calls;
 mod snapshot;
 pub mod status;
+mod usage;
 mod watch;
 mod write_reply;
 

@@ -8,6 +8,7 @@
 
 mod audit;
 mod call_services;
+mod callers;
 mod calls;
 mod client_versions;
 mod limits;

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::call_services::CallServices;
+use crate::callers::Callers;
 use crate::client_versions::ClientVersions;
 use crate::limits::connection::ConnectionLimits;
 use crate::limits::long_reads::LongReads;
@@ -30,6 +31,7 @@ pub struct Worker {
     /// Shared by all runtimes.
     pub(crate) long_reads: Arc<LongReads>,
     pub(crate) client_versions: ClientVersions,
+    pub(crate) callers: Arc<Callers>,
     reader: Mutex<Reader>,
     stopping: watch::Receiver<bool>,
 }
@@ -45,6 +47,8 @@ impl Worker {
         stopping: watch::Receiver<bool>,
     ) -> Worker {
         let reader = Mutex::new(engine.views.reader());
+        let callers = Arc::<Callers>::default();
+        services.callers.lock().push(callers.clone());
         Worker {
             engine,
             services,
@@ -52,6 +56,7 @@ impl Worker {
             watch_streams,
             long_reads,
             client_versions: ClientVersions::default(),
+            callers,
             reader,
             stopping,
         }
@@ -116,7 +121,7 @@ impl Worker {
     pub async fn run_catch_up(self: Arc<Worker>) {
         loop {
             self.watch_streams.behind().await;
-            while self.watch_streams.catch_up() {
+            while self.watch_streams.catch_up_without_blocking().await {
                 tokio::task::yield_now().await;
             }
         }

@@ -12,7 +12,9 @@ mod conformance;
 mod lmdb;
 mod memory;
 
+use std::io;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 pub use compat::*;
 #[cfg(feature = "lmdb")]
@@ -248,7 +250,54 @@ pub trait Backend: Send + Sync + std::fmt::Debug + 'static {
     /// and any error of `prepare`, poisons the backend: the member must stop, and its next start
     /// may find either state.
     fn install(&self, number: u64, prepare: &mut Prepare<'_>) -> Result<(), Error>;
+
+    /// Records durably that rows may be compressed from now on, so that releases which cannot read
+    /// them refuse the store.
+    ///
+    /// # Errors
+    /// [`Error::Backend`] if that cannot be written. The backend can still be used.
+    fn allow_compressed(&self) -> Result<(), Error> {
+        Ok(())
+    }
+
+    /// Returns false if it is certain that [`Backend::allow_compressed`] was never called.
+    fn may_have_compressed(&self) -> bool {
+        true
+    }
+
+    /// Returns whether recent reads had to wait for the disk.
+    fn is_cold(&self) -> bool {
+        false
+    }
+
+    /// Returns the side files of the state in use, if the backend has a place for them.
+    fn side_files(&self) -> Option<Arc<dyn SideFiles>> {
+        None
+    }
 }
+
+/// Files that are derived from the rows, and may be lost at any time. A defragmentation and an
+/// installed snapshot begin without any.
+pub trait SideFiles: Send + Sync + std::fmt::Debug {
+    /// Returns the names and the lengths of the files.
+    ///
+    /// # Errors
+    /// Those of the disk, as for all methods.
+    fn list(&self) -> io::Result<Vec<(String, u64)>>;
+
+    /// Opens a file.
+    fn open(&self, name: &str) -> io::Result<Box<dyn io::Read>>;
+
+    /// Creates or replaces a file with what `fill` writes: completely, or not at all. Only one
+    /// thread may write.
+    fn write(&self, name: &str, fill: &mut Fill<'_>) -> io::Result<()>;
+
+    /// Removes a file.
+    fn remove(&self, name: &str) -> io::Result<()>;
+}
+
+/// Called by [`SideFiles::write`] with the new file.
+pub type Fill<'f> = dyn FnMut(&mut dyn io::Write) -> io::Result<()> + 'f;
 
 /// Called by [`Backend::install`] with the new state, before it is in use.
 pub type Prepare<'p> = dyn FnMut(&dyn ReadTxn) -> Result<(), Error> + 'p;
@@ -262,6 +311,14 @@ pub trait Incoming: Send + std::fmt::Debug {
     /// [`Error::Backend`] if writing to the disk fails or a row is invalid. Drop the snapshot then;
     /// the state in use is not affected.
     fn write(&mut self, batch: &WriteBatch) -> Result<(), Error>;
+
+    /// Like [`Backend::allow_compressed`], for the snapshot.
+    ///
+    /// # Errors
+    /// [`Error::Backend`].
+    fn allow_compressed(&mut self) -> Result<(), Error> {
+        Ok(())
+    }
 
     /// Verifies all rows that were written, and makes the snapshot durable.
     ///
@@ -322,6 +379,14 @@ pub trait ReadTxn: Send {
     /// # Errors
     /// [`Error::Corrupt`] if the row's checksum does not match.
     fn last(&self, bucket: Bucket) -> Result<Option<Row<'_>>, Error>;
+
+    /// Like [`Backend::is_cold`].
+    fn is_cold(&self) -> bool {
+        false
+    }
+
+    /// Announces that a row will be read soon, and only once.
+    fn read_ahead(&self, _bucket: Bucket, _key: &[u8]) {}
 }
 
 /// Refuses the keys that no backend may store, so that all backends agree.

@@ -1,8 +1,10 @@
 //! Evaluates a range read, in the same steps and order as etcd.
 
 mod sequential_rows;
+mod sort_value;
 mod top_rows;
 
+use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
 use crate::backend::{Bucket, ReadTxn};
@@ -12,14 +14,20 @@ use crate::overlay::Overlay;
 use crate::query::{RangeQuery, RowRef, SortTarget};
 use crate::revision::encode_revision;
 use crate::row::KeyValue;
+use crate::stored_row::{self, StoredRow, is_compressed};
 use crate::{Error, KeyRange, Revision, WorkLimit};
 use sequential_rows::SequentialRows;
+use sort_value::SortValue;
 use top_rows::{Fetched, TopRows};
 
 /// The cost of reading a row in key order, in bytes copied.
 const ROW_COST: u64 = 512;
 /// The cost of searching a row that may be anywhere in the backend.
 const SEARCH_COST: u64 = 2 << 10;
+/// The cost of decompressing a byte.
+const EXPANSION_COST: u64 = 4;
+/// Rows of a range that the disk reads at the same time.
+const READ_AHEAD_ROWS: usize = 32;
 
 /// The sources of the rows of one view: index, overlay and backend.
 #[derive(Clone, Copy)]
@@ -33,8 +41,33 @@ pub(crate) struct ViewRows<'a> {
 }
 
 impl<'a> ViewRows<'a> {
-    /// Returns the row that a change wrote. No compaction of the view may have dropped it.
-    pub(crate) fn get(&self, revision: Revision) -> Result<&'a [u8], Error> {
+    /// Returns the row that a change wrote. No compaction of the view may have dropped it. A
+    /// compressed row is expanded into `buffer`.
+    pub(crate) fn get<'b>(
+        &self,
+        revision: Revision,
+        buffer: &'b mut Vec<u8>,
+    ) -> Result<&'b [u8], Error>
+    where
+        'a: 'b,
+    {
+        plain(revision, self.stored(revision)?, buffer)
+    }
+
+    /// Returns whether reading this row may have to wait for the disk.
+    pub(crate) fn is_cold(&self, revision: Revision) -> bool {
+        revision.main <= self.flushed && self.read_txn.is_some_and(ReadTxn::is_cold)
+    }
+
+    /// Announces that this row will be read soon, and only once.
+    pub(crate) fn read_ahead(&self, revision: Revision) {
+        if let Some(read_txn) = self.read_txn.filter(|_| revision.main <= self.flushed) {
+            read_txn.read_ahead(Bucket::Key, &encode_revision(revision));
+        }
+    }
+
+    /// Returns the row as it is stored.
+    fn stored(&self, revision: Revision) -> Result<&'a [u8], Error> {
         let found = if revision.main > self.flushed {
             let own = self
                 .own
@@ -55,6 +88,15 @@ impl<'a> ViewRows<'a> {
         };
         found.ok_or_else(|| corrupt(revision, "row is missing"))
     }
+}
+
+/// Returns the plain form of the stored row of a revision.
+pub(crate) fn plain<'b>(
+    revision: Revision,
+    stored: &'b [u8],
+    buffer: &'b mut Vec<u8>,
+) -> Result<&'b [u8], Error> {
+    stored_row::plain(stored, buffer).map_err(|reason| corrupt(revision, reason))
 }
 
 pub(crate) fn corrupt(revision: Revision, reason: &'static str) -> Error {
@@ -96,6 +138,9 @@ impl<'a> Evaluation<'a, '_> {
             return Ok((count as i64, false));
         }
         self.work_limit.expect(self.cost_at_least(count))?;
+        if self.work_limit.is_urgent() {
+            self.work_limit.expect(self.likely_bytes(count))?;
+        }
         let (_seen, more) = self.read(scratch, sink)?;
         Ok((count as i64, more))
     }
@@ -121,6 +166,18 @@ impl<'a> Evaluation<'a, '_> {
         })
     }
 
+    /// Returns the bytes of the result if its rows have the average length of the range.
+    fn likely_bytes(&self, count: u64) -> u64 {
+        /// Fewer rows are not worth an estimate.
+        const FEW: u64 = 100;
+        let rows = count.min(self.query.rows_max() as u64);
+        if rows <= FEW || self.query.keys_only {
+            return 0;
+        }
+        let totals = self.index.totals_of(self.query.range);
+        rows.saturating_mul(totals.live_bytes.checked_div(totals.live).unwrap_or(0))
+    }
+
     /// Returns the number of visited keys, and whether the limit cut off rows.
     fn read(&self, scratch: &mut Vec<u8>, sink: &mut Sink<'_>) -> Result<(i64, bool), Error> {
         match self.query.key_order() {
@@ -140,7 +197,11 @@ impl<'a> Evaluation<'a, '_> {
         let (mut seen, mut left, mut more) = (0, self.query.rows_max(), false);
         let mut rows = SequentialRows::new(self.rows);
         let mut result = Ok(());
+        let mut announced = VecDeque::new();
         let (range, at) = (self.query.range, self.at);
+        let reads_ahead = !self.query.keys_only
+            && !matches!(range, KeyRange::Single(_))
+            && self.work_limit.may_wait();
         self.index.walk(range, at, direction, |key, record| {
             seen += 1;
             if !self.query.admits(record.main, record.create) {
@@ -152,10 +213,24 @@ impl<'a> Evaluation<'a, '_> {
                 return ControlFlow::Break(());
             }
             left -= 1;
-            result = self.emit(key, record, &mut rows, scratch, sink);
+            let mut next = Some((key, record));
+            if reads_ahead && (!announced.is_empty() || self.rows.is_cold(record.revision())) {
+                self.rows.read_ahead(record.revision());
+                announced.extend(next.take());
+                if announced.len() > READ_AHEAD_ROWS {
+                    next = announced.pop_front();
+                }
+            }
+            if let Some((key, record)) = next {
+                result = self.emit(key, record, &mut rows, scratch, sink);
+            }
             continue_if(result.is_ok())
         });
-        result.map(|()| (seen, more))
+        result?;
+        for (key, record) in announced {
+            self.emit(key, record, &mut rows, scratch, sink)?;
+        }
+        Ok((seen, more))
     }
 
     /// Returns the rows in any other order: fetches all of them, sorts them, and then cuts them to
@@ -201,11 +276,25 @@ impl<'a> Evaluation<'a, '_> {
     ) -> Result<Fetched<'a>, Error> {
         let value = if self.query.target == SortTarget::Value {
             self.work_limit.spend(SEARCH_COST)?;
-            decode(record, rows.get(record.revision())?)?.value
+            let value = SortValue::of(self.stored(record, rows)?);
+            value.map_err(|reason| corrupt(record.revision(), reason))?
         } else {
-            &[]
+            SortValue::NONE
         };
         Ok(Fetched { key, record, value })
+    }
+
+    /// Reads a stored row, if the limit allows it.
+    fn stored(&self, record: KeyRecord, rows: &mut SequentialRows<'a>) -> Result<&'a [u8], Error> {
+        if !self.work_limit.may_wait() && self.rows.is_cold(record.revision()) {
+            self.work_limit.give_up()?;
+        }
+        let stored = rows.get(record.revision())?;
+        if is_compressed(stored) {
+            self.work_limit
+                .spend_alone(EXPANSION_COST * u64::from(record.bytes))?;
+        }
+        Ok(stored)
     }
 
     fn emit(
@@ -217,15 +306,19 @@ impl<'a> Evaluation<'a, '_> {
         sink: &mut Sink<'_>,
     ) -> Result<(), Error> {
         let encoded = if !self.query.keys_only {
-            rows.get(record.revision())?
+            plain(record.revision(), self.stored(record, rows)?, scratch)?
         } else {
             // Made from the index, which does not know the lease. etcd includes the lease only if
             // the order depends on values, for which the row must be read anyway.
             let row = match self.query.target {
-                SortTarget::Value => KeyValue {
-                    value: &[],
-                    ..decode(record, rows.get(record.revision())?)?
-                },
+                SortTarget::Value => {
+                    let stored = StoredRow::decode(self.stored(record, rows)?);
+                    let stored = stored.map_err(|reason| corrupt(record.revision(), reason))?;
+                    KeyValue {
+                        value: &[],
+                        ..stored.head
+                    }
+                }
                 _ => KeyValue {
                     key,
                     create_revision: record.create,
@@ -242,10 +335,6 @@ impl<'a> Evaluation<'a, '_> {
         sink(row_ref(key, record, encoded));
         Ok(())
     }
-}
-
-fn decode(record: KeyRecord, encoded: &[u8]) -> Result<KeyValue<'_>, Error> {
-    KeyValue::decode(encoded).ok_or_else(|| corrupt(record.revision(), "row is not a key-value"))
 }
 
 pub(crate) fn row_ref<'a>(key: &'a [u8], record: KeyRecord, encoded: &'a [u8]) -> RowRef<'a> {

@@ -6,6 +6,7 @@
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
@@ -13,6 +14,7 @@ use crate::backend::{Bucket, ReadTxn};
 use crate::key_space::DELETES_PENDING_MAX;
 use crate::meta::Marks;
 use crate::pause::PauseId;
+use crate::stored_row::{self, Damage, StoredRow, compress, is_compressed};
 use crate::view::SharedState;
 use crate::{EntryId, Error, RecordKey, Views};
 
@@ -25,6 +27,7 @@ pub struct Export {
     shared: Arc<SharedState>,
     pause: PauseId,
     head: ExportHead,
+    compresses: bool,
     /// The key of the next row to visit, and the key at which to stop.
     low: Vec<u8>,
     high: Vec<u8>,
@@ -47,7 +50,8 @@ impl Views {
     /// contain the latest changes.
     ///
     /// While the export exists, superseded rows are not deleted. `held_rows_max` is the number of
-    /// additional ones that may wait. If there are more, they are deleted and the export fails.
+    /// additional ones that may wait. If there are more, they are deleted and the export fails. With
+    /// `usize::MAX`, compactions wait instead, until [`Views::prefer_deletes`].
     ///
     /// This waits until a running commit has finished.
     ///
@@ -59,10 +63,14 @@ impl Views {
             // A running commit may delete rows that a read transaction begun now would still
             // contain.
             let _no_commit = shared.gate.lock();
-            let limit = shared.deletes_pending() + held_rows_max;
-            shared.pauses.begin(limit.min(DELETES_PENDING_MAX))
+            // A compaction pauses at this limit by itself, so no higher one would be reached.
+            shared.pauses.begin(match held_rows_max {
+                usize::MAX => usize::MAX,
+                rows => DELETES_PENDING_MAX.min(shared.deletes_pending().saturating_add(rows)),
+            })
         };
         let mut export = Export {
+            compresses: shared.compresses.load(Ordering::Relaxed),
             shared,
             pause,
             head: ExportHead {
@@ -123,31 +131,72 @@ impl Export {
         bytes_max: usize,
         visit: &mut dyn FnMut(&[u8], &[u8]),
     ) -> Result<bool, Error> {
+        let mut buffer = Vec::new();
+        self.scan(bytes_max, |key, stored| {
+            let row = stored_row::plain(stored, &mut buffer)?;
+            visit(key, row);
+            Ok(key.len() + row.len())
+        })
+    }
+
+    /// Returns whether [`Export::step_compressed`] may visit compressed rows, because the key space
+    /// [compressed](Views::set_compression) when the export began.
+    pub fn compresses(&self) -> bool {
+        self.compresses
+    }
+
+    /// Like [`Export::step`], with rows in a form that only an [`Import`](crate::Import) can read.
+    ///
+    /// # Errors
+    /// Like [`Export::step`].
+    pub fn step_compressed(
+        &mut self,
+        bytes_max: usize,
+        visit: &mut dyn FnMut(&[u8], &[u8]),
+    ) -> Result<bool, Error> {
+        if !self.compresses {
+            return self.step(bytes_max, visit);
+        }
+        self.scan(bytes_max, |key, stored| {
+            let compressed = (!is_compressed(stored)).then(|| compress(stored)).flatten();
+            let row = compressed.as_deref().unwrap_or(stored);
+            visit(key, row);
+            Ok(key.len() + row.len())
+        })
+    }
+
+    /// Visits stored rows until the costs that `visit` returns add up to `cost_max`.
+    fn scan(
+        &mut self,
+        cost_max: usize,
+        mut visit: impl FnMut(&[u8], &[u8]) -> Result<usize, Damage>,
+    ) -> Result<bool, Error> {
         if self.low >= self.high {
             return Ok(false);
         }
         let read_txn = self.read_txn()?;
-        let mut bytes = 0;
-        let mut stopped_at = None;
-        read_txn.scan(
-            Bucket::Key,
-            &self.low,
-            Some(&self.high),
-            &mut |key, value| {
-                visit(key, value);
-                bytes += key.len() + value.len();
-                if bytes >= bytes_max {
-                    stopped_at = Some(key.to_vec());
-                    return ControlFlow::Break(());
-                }
-                ControlFlow::Continue(())
-            },
-        )?;
-        Ok(self.continue_after(stopped_at))
+        let (mut cost, mut stopped_at) = (Ok(0), None);
+        let mut visit = |key: &[u8], stored: &[u8]| {
+            cost = cost.and_then(|cost| Ok(cost + visit(key, stored)?));
+            if cost.is_ok_and(|cost| cost < cost_max) {
+                return ControlFlow::Continue(());
+            }
+            stopped_at = Some(key.to_vec());
+            ControlFlow::Break(())
+        };
+        read_txn.scan(Bucket::Key, &self.low, Some(&self.high), &mut visit)?;
+        match cost {
+            Ok(_) => Ok(self.continue_after(stopped_at)),
+            Err(reason) => Err(Error::Corrupt {
+                bucket: Bucket::Key.name(),
+                key: stopped_at.unwrap_or_default(),
+                reason,
+            }),
+        }
     }
 
     /// Like [`Export::step`], but visits the next `rows_max` rows with the lengths of their values.
-    /// Long values are not read from the disk.
+    /// Long values are only read from the disk if some may be compressed.
     ///
     /// # Errors
     /// Like [`Export::step`].
@@ -156,6 +205,12 @@ impl Export {
         rows_max: usize,
         visit: &mut dyn FnMut(&[u8], usize),
     ) -> Result<bool, Error> {
+        if self.shared.backend.may_have_compressed() {
+            return self.scan(rows_max, |key, stored| {
+                visit(key, StoredRow::decode(stored)?.plain_len());
+                Ok(1)
+            });
+        }
         if self.low >= self.high {
             return Ok(false);
         }

@@ -3,6 +3,7 @@
 
 mod deletes;
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -13,6 +14,7 @@ use crate::backend::{Op, Room, WriteBatch};
 use crate::flush_channel::{Flushed, SmallRow, ToFlusher};
 use crate::meta::{CONSISTENT_INDEX, FINISHED_COMPACTION, TERM, compaction_row, number_row};
 use crate::options::KeySpaceOptions;
+use crate::stored_row::compress;
 use crate::view::{SharedState, View};
 use crate::{Bucket, Error};
 use deletes::Deletes;
@@ -237,6 +239,9 @@ impl Flusher {
         self.revision = view.revision;
         let flushed_index = &self.shared.flushed_index;
         flushed_index.store(view.applied.index, Ordering::Release);
+        shared
+            .flushed_view
+            .store(view.view_number, Ordering::Release);
         shared.count_as_flushed(bytes);
         if is_new || self.wanted {
             let (revision, view_number) = (self.revision, self.view_number);
@@ -286,13 +291,19 @@ impl Flusher {
     /// Adds the rows since the last flush, and returns the number of their bytes.
     fn add_rows(&self, view: &View, ops: &mut Vec<Op>) -> usize {
         let mut bytes = 0;
+        let compresses = self.shared.compresses.load(Ordering::Relaxed);
+        // On a full disk the format may not be raised yet. Then the rows stay plain.
+        let allowed = LazyCell::new(|| self.shared.backend.allow_compressed().is_ok());
         view.overlay
             .visit(self.revision + 1, view.revision, |key, encoded| {
                 bytes += encoded.len();
+                let compressed = compresses.then(|| compress(encoded)).flatten();
                 ops.push(Op::Append {
                     bucket: Bucket::Key,
                     key: key.encode(),
-                    value: encoded.clone(),
+                    value: compressed
+                        .filter(|_| *allowed)
+                        .unwrap_or_else(|| encoded.clone()),
                 });
             });
         bytes

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::backend::{Backend, Bucket, Incoming, Op, WriteBatch};
 use crate::meta::{CONSISTENT_INDEX, TERM, number_row};
-use crate::row::KeyValue;
+use crate::stored_row::{StoredRow, compress, is_compressed};
 use crate::{EntryId, Error, RecordKey};
 
 /// Number of bytes that are written together: so few that they are still in the processor's cache
@@ -22,6 +22,9 @@ pub struct Import {
     /// Whether rows of [`Bucket::Meta`] with the announced index and term have arrived.
     index_seen: bool,
     term_seen: bool,
+    compresses: bool,
+    has_compressed: bool,
+    row_bytes_max: usize,
 }
 
 impl Import {
@@ -37,7 +40,28 @@ impl Import {
             batch_bytes: 0,
             index_seen: false,
             term_seen: false,
+            compresses: false,
+            has_compressed: false,
+            row_bytes_max: usize::MAX,
         })
+    }
+
+    /// Compresses the values of plain rows. The store then has format 2.
+    #[must_use]
+    pub fn compressing(self) -> Import {
+        Import {
+            compresses: true,
+            ..self
+        }
+    }
+
+    /// Refuses the rows of keys that are longer than this when they are decompressed.
+    #[must_use]
+    pub fn with_row_limit(self, row_bytes_max: usize) -> Import {
+        Import {
+            row_bytes_max,
+            ..self
+        }
     }
 
     /// Adds a row, whose key must be above all previous ones of its bucket.
@@ -45,9 +69,17 @@ impl Import {
     /// # Errors
     /// [`Error::Corrupt`] if the row contradicts its key; those of [`Incoming::write`]. Drop the
     /// import then.
-    pub fn add(&mut self, bucket: Bucket, key: Bytes, value: Bytes) -> Result<(), Error> {
+    pub fn add(&mut self, bucket: Bucket, key: Bytes, mut value: Bytes) -> Result<(), Error> {
         match bucket {
-            Bucket::Key => check_row(&key, &value)?,
+            Bucket::Key => {
+                check_row(&key, &value, self.row_bytes_max)?;
+                if self.compresses {
+                    value = compress(&value).unwrap_or(value);
+                }
+                if is_compressed(&value) && !std::mem::replace(&mut self.has_compressed, true) {
+                    self.incoming.allow_compressed()?;
+                }
+            }
             Bucket::Meta => self.check_applied(&key, &value),
             _ => {}
         }
@@ -95,14 +127,16 @@ impl Import {
     }
 }
 
-fn check_row(key: &[u8], value: &[u8]) -> Result<(), Error> {
+fn check_row(key: &[u8], value: &[u8], bytes_max: usize) -> Result<(), Error> {
     RecordKey::decode(key)?;
-    match KeyValue::decode(value) {
-        Some(_) => Ok(()),
-        None => Err(Error::Corrupt {
-            bucket: Bucket::Key.name(),
-            key: key.to_vec(),
-            reason: "row is not a key-value",
-        }),
-    }
+    let reason = match StoredRow::decode(value) {
+        Ok(row) if row.plain_len() <= bytes_max => return Ok(()),
+        Ok(_) => "row is longer than the limit of a value",
+        Err(reason) => reason,
+    };
+    Err(Error::Corrupt {
+        bucket: Bucket::Key.name(),
+        key: key.to_vec(),
+        reason,
+    })
 }

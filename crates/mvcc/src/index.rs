@@ -4,7 +4,7 @@
 //! and copies the others. So cloning an [`Index`] takes no time and gives a reader an index that
 //! never changes, and each node is copied at most once between two clones. Each branch has totals
 //! for the subtree of each child: the keys that exist now, the keys that a compaction may shorten,
-//! and the newest revision. So counting the keys of a range only visits subtrees that have changed
+//! the bytes and checksums of their rows, and the newest revision. So counting the keys of a range only visits subtrees that have changed
 //! after the given revision, which are none for the current one, and a compaction skips subtrees
 //! without work.
 
@@ -16,6 +16,8 @@ mod older;
 mod packed_keys;
 mod record;
 mod run;
+mod sparse;
+mod survey;
 #[cfg(test)]
 mod tests;
 
@@ -24,10 +26,10 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use branch::{Branch, Child};
-pub(crate) use build::{ALONE_MAX, join};
+pub(crate) use build::{ALONE_MAX, IndexBuilder, join};
 use leaf::Leaf;
-use packed_keys::common;
-pub(crate) use record::KeyRecord;
+pub(crate) use packed_keys::common;
+pub(crate) use record::{KeyRecord, RowFacts};
 pub(crate) use run::Run;
 
 use crate::{KeyRange, RecordKey, Revision};
@@ -48,7 +50,7 @@ pub(crate) enum IndexWrite {
 }
 
 impl IndexWrite {
-    fn record(self, newest: Option<&KeyRecord>) -> KeyRecord {
+    pub(crate) fn record(self, newest: Option<&KeyRecord>) -> KeyRecord {
         match self {
             IndexWrite::Put(revision) => KeyRecord::put(revision, newest),
             IndexWrite::Delete(revision) => KeyRecord::tombstone(revision),
@@ -84,6 +86,13 @@ pub(crate) struct SubtreeTotals {
     pub(crate) live: u64,
     /// Keys that have more than a single put, which a compaction may shorten.
     pub(crate) stale: u64,
+    /// Length of the newest rows of the keys that exist.
+    pub(crate) live_bytes: u64,
+    /// Length of all rows.
+    pub(crate) bytes: u64,
+    /// A sum over the checksums of the newest rows of the keys that exist. Members compare it, so
+    /// it must never be computed in another way.
+    pub(crate) digest: u64,
 }
 
 impl SubtreeTotals {
@@ -91,12 +100,21 @@ impl SubtreeTotals {
         SubtreeTotals {
             live: self.live + other.live,
             stale: self.stale + other.stale,
+            live_bytes: self.live_bytes + other.live_bytes,
+            bytes: self.bytes + other.bytes,
+            digest: self.digest.wrapping_add(other.digest),
         }
     }
 
     fn replace(&mut self, before: SubtreeTotals, after: SubtreeTotals) {
-        self.live = self.live - before.live + after.live;
-        self.stale = self.stale - before.stale + after.stale;
+        let others = SubtreeTotals {
+            live: self.live - before.live,
+            stale: self.stale - before.stale,
+            live_bytes: self.live_bytes - before.live_bytes,
+            bytes: self.bytes - before.bytes,
+            digest: self.digest.wrapping_sub(before.digest),
+        };
+        *self = others.plus(after);
     }
 }
 
@@ -131,9 +149,14 @@ impl Default for Index {
 }
 
 impl Index {
-    /// Adds a record to a key and returns it. The records of a key must come in revision order.
-    pub(crate) fn write(&mut self, key: &[u8], write: IndexWrite) -> KeyRecord {
-        let written = self.root.write(key, write);
+    /// Adds the record that `make` derives from the key's newest one, and returns it. The records of
+    /// a key must come in revision order.
+    pub(crate) fn write(
+        &mut self,
+        key: &[u8],
+        make: impl FnOnce(Option<&KeyRecord>) -> (KeyRecord, RowFacts),
+    ) -> KeyRecord {
+        let written = self.root.write(key, make);
         if let Some((separator, right)) = written.split {
             let left = std::mem::replace(&mut self.root, Node::Leaf(Arc::default()));
             let mut root = Branch::default();
@@ -300,10 +323,14 @@ impl<'k> Bounds<'k> {
 
 /// Recursion is only a few levels deep, because every branch except the root has many children.
 impl Node {
-    fn write(&mut self, key: &[u8], write: IndexWrite) -> Written {
+    fn write(
+        &mut self,
+        key: &[u8],
+        make: impl FnOnce(Option<&KeyRecord>) -> (KeyRecord, RowFacts),
+    ) -> Written {
         match self {
             Node::Leaf(leaf) => {
-                let (record, before, after) = Leaf::write(leaf, key, write);
+                let (record, before, after) = Leaf::write(leaf, key, make);
                 Written {
                     record,
                     before,
@@ -315,7 +342,7 @@ impl Node {
                 let branch = Branch::own(branch);
                 let i = branch.child_of(key);
                 let child = &mut branch.children[i];
-                let mut written = child.node.write(key, write);
+                let mut written = child.node.write(key, make);
                 child.totals.replace(written.before, written.after);
                 child.newest = child.newest.max(written.record.main);
                 if let Some((separator, right)) = written.split.take() {

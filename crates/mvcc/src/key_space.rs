@@ -3,10 +3,11 @@
 mod compactor;
 mod install;
 mod load;
+mod resume;
 mod small_rows;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::channel;
 
 use arc_swap::ArcSwap;
@@ -58,6 +59,8 @@ pub struct KeySpace {
     read_txn: Lazy,
     channel: FlushChannel,
     options: KeySpaceOptions,
+    /// Why the start could not use the checkpoints of the index.
+    checkpoint_damage: Option<std::io::Error>,
 }
 
 /// A backend read transaction, which begins when it is first needed.
@@ -71,7 +74,8 @@ impl std::fmt::Debug for Lazy {
 }
 
 impl KeySpace {
-    /// Opens the key space in a backend: reads all rows, and builds the index from them.
+    /// Opens the key space in a backend: builds the index from its checkpoints and the rows after
+    /// them, or else from all rows.
     ///
     /// `visit` is called with each key that is attached to a lease. Several threads read the rows
     /// if there are many.
@@ -87,8 +91,17 @@ impl KeySpace {
         let read_txn = backend.read_txn()?;
         let marks = Marks::read(&*read_txn)?;
         let more = || backend.read_txn();
-        let Loaded { index, newest } = load::load(&*read_txn, Some(&more), visit)?;
+        let files = backend.side_files();
+        let resumed = files.map_or(Ok(None), |files| {
+            resume::resume_or_forget(&*files, &*read_txn, marks)
+        });
+        let has_resumed = matches!(resumed, Ok(Some(_)));
+        let (Loaded { index, newest }, checkpoint_damage) = match resumed {
+            Ok(Some(loaded)) => (loaded, None),
+            other => (load::load(&*read_txn, Some(&more))?, other.err()),
+        };
         drop(read_txn);
+        index.attached(|key, lease| visit(Attachment { key, lease }));
 
         let compacted = marks.scheduled.max(marks.finished);
         let revision = newest.max(compacted).max(1);
@@ -113,6 +126,10 @@ impl KeySpace {
             deleting: AtomicI64::new(compacted),
             compaction_finished: AtomicI64::new(marks.finished),
             flushed_index: AtomicU64::new(marks.applied.index),
+            flushed_view: AtomicU64::new(0),
+            written_bytes: AtomicU64::new(0),
+            has_resumed,
+            compresses: AtomicBool::new(false),
             unflushed_bytes: AtomicUsize::new(0),
             sizes_before_commit: Mutex::default(),
             flush_bytes: AtomicUsize::new(options.flush_bytes),
@@ -152,8 +169,25 @@ impl KeySpace {
                 flush_asked: false,
             },
             options,
+            checkpoint_damage,
         };
         Ok((key_space, flusher))
+    }
+
+    /// Returns whether the index was built from checkpoints, without reading all rows.
+    ///
+    /// # Errors
+    /// The damage for which the checkpoints were not used. They are replaced by the next one.
+    pub fn has_resumed(&self) -> Result<bool, &std::io::Error> {
+        let has_resumed = self.channel.shared.has_resumed;
+        self.checkpoint_damage.as_ref().map_or(Ok(has_resumed), Err)
+    }
+
+    /// Returns a digest of the keys that exist, with their values, revisions and leases, including
+    /// changes that are not published yet. It is the same for all stores with the same keys, and
+    /// costs nothing, because the index keeps it.
+    pub fn keys_digest(&self) -> u64 {
+        self.index.totals().digest
     }
 
     /// Returns the last entry whose effects are in the backend.

@@ -37,6 +37,8 @@
 
 pub mod backend;
 mod change;
+mod checkpoint;
+mod checkpointer;
 mod compaction_hashes;
 mod compat;
 mod entry_id;
@@ -58,14 +60,17 @@ mod query;
 mod reader;
 mod revision;
 mod row;
+mod stored_row;
 #[cfg(test)]
 mod tests;
+mod usage;
 mod view;
 mod work_limit;
 mod write_txn;
 
 pub use backend::Bucket;
 pub use change::{Change, ChangeKind, Changes};
+pub use checkpointer::{CheckpointSpacing, Checkpointer};
 pub use compaction_hashes::CompactionHasher;
 pub use compat::*;
 pub use entry_id::EntryId;
@@ -82,6 +87,7 @@ pub use query::{RangeQuery, RangeResult, RowRef, SortOrder, SortTarget};
 pub use reader::{Budget, ChangeRef, Reader};
 pub use revision::{RecordKey, Revision};
 pub use row::KeyValue;
+pub use usage::Usage;
 pub use view::{AwaitedDeletes, View, Views};
 pub use work_limit::WorkLimit;
 pub use write_txn::{Deleted, KeyMeta, WriteTxn};

@@ -44,6 +44,13 @@ impl Pauses {
         self.active.lock().limits.clear();
     }
 
+    /// Lets no row wait for the pauses that have no limit.
+    pub(crate) fn limit_unlimited(&self) {
+        let mut active = self.active.lock();
+        let unlimited = active.limits.values_mut().filter(|max| **max == usize::MAX);
+        unlimited.for_each(|rows_max| *rows_max = 1);
+    }
+
     /// Returns whether deletes must wait, given that `pending` rows are already waiting. Ends the
     /// pauses with a lower limit.
     pub(crate) fn hold(&self, pending: usize) -> bool {

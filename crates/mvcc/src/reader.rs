@@ -2,6 +2,7 @@
 
 mod hash;
 mod history;
+mod scrub;
 
 use std::sync::Arc;
 use std::sync::atomic::{Ordering, fence};
@@ -54,6 +55,7 @@ impl Reader {
     /// Ends the backend read transaction until the next read.
     pub fn idle(&mut self) {
         self.pinned = None;
+        self.scratch = Vec::new();
     }
 
     /// Calls `read`, whose reads have this limit together. Returns `None` if they exceed it. The
@@ -138,8 +140,26 @@ impl Reader {
                 newer = Some(self.newer_view());
                 continue;
             }
-            let encoded = self.rows(view).get(record.revision())?;
-            return Ok(Some(found(row_ref(key, record, encoded))));
+            if !self.work_limit.may_wait() && self.rows(view).is_cold(record.revision()) {
+                self.work_limit.give_up()?;
+            }
+            let mut scratch = std::mem::take(&mut self.scratch);
+            let encoded = self.rows(view).get(record.revision(), &mut scratch)?;
+            let found = found(row_ref(key, record, encoded));
+            self.scratch = scratch;
+            return Ok(Some(found));
+        }
+    }
+
+    /// Announces that [`Reader::get`] will soon read this key at this main revision, and only once.
+    /// The disk can then read the rows of several keys at the same time.
+    pub fn read_ahead(&mut self, view: &View, key: &[u8], revision: i64) {
+        // The read itself reports errors.
+        if let Some(record) = view.index.get(key, revision)
+            && record.main <= view.flushed
+            && self.pin(revision).is_ok()
+        {
+            self.rows(view).read_ahead(record.revision());
         }
     }
 

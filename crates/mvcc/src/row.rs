@@ -71,11 +71,24 @@ impl<'a> KeyValue<'a> {
 
     /// Appends the encoded row.
     pub fn encode(&self, out: &mut impl BufMut) {
+        self.encode_before_value(out, self.value.len());
+        out.put_slice(self.value);
+        self.encode_after_value(out);
+    }
+
+    /// Appends what comes before a value of this length.
+    pub(crate) fn encode_before_value(&self, out: &mut impl BufMut, value_len: usize) {
         put_bytes(out, KEY, self.key);
         put_int64(out, CREATE_REVISION, self.create_revision);
         put_int64(out, MOD_REVISION, self.mod_revision);
         put_int64(out, VERSION, self.version);
-        put_bytes(out, VALUE, self.value);
+        if value_len > 0 {
+            out.put_u8(VALUE);
+            put_varint(out, value_len as u64);
+        }
+    }
+
+    pub(crate) fn encode_after_value(&self, out: &mut impl BufMut) {
         put_int64(out, LEASE, self.lease);
     }
 }
@@ -117,7 +130,7 @@ pub(crate) fn key_of(encoded: &Bytes) -> Bytes {
     encoded.slice_ref(key)
 }
 
-fn varint_len(value: u64) -> usize {
+pub(crate) fn varint_len(value: u64) -> usize {
     // A varint has 7 bits in each byte, and 0 takes one byte as well.
     (64 - (value | 1).leading_zeros() as usize).div_ceil(7)
 }
@@ -178,7 +191,7 @@ fn read_int64(rest: &mut &[u8]) -> Option<i64> {
     read_varint(rest).map(|value| value as i64)
 }
 
-fn read_bytes<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+pub(crate) fn read_bytes<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let len = usize::try_from(read_varint(rest)?).ok()?;
     let (bytes, after) = rest.split_at_checked(len)?;
     *rest = after;

@@ -1,5 +1,7 @@
 //! Tests of the key space through its public interface.
 
+mod checkpoints;
+mod compression;
 mod deletes;
 mod full_disk;
 mod hashes;
@@ -10,3 +12,4 @@ mod sizes;
 mod text;
 mod threads;
 mod transfer;
+mod usage;

@@ -3,7 +3,7 @@
 pub(crate) mod hashes;
 
 use std::fmt;
-use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Weak};
 
@@ -133,10 +133,24 @@ impl Views {
     /// Requests a flush of the current view. It is done when [`Views::flushed_index`] has reached
     /// the view's applied index.
     pub fn request_flush(&self) {
-        if let Some(signal) = self.shared.signal.upgrade() {
-            // Without a flusher nothing becomes durable any more, and the member is stopping.
-            let _flusher_gone = signal.send(FlushSignal::FlushWanted);
-        }
+        self.shared.request_flush();
+    }
+
+    /// Sets whether values are compressed from now on, in the backend and in exports for other
+    /// members. The first one raises the backend to format 2, which older releases cannot open.
+    pub fn set_compression(&self, compresses: bool) {
+        self.shared.compresses.store(compresses, Ordering::Relaxed);
+    }
+
+    /// Lets the running exports that hold deletes without a limit fail as soon as a row waits for
+    /// its deletion, because its space is needed.
+    pub fn prefer_deletes(&self) {
+        self.shared.pauses.limit_unlimited();
+    }
+
+    /// Returns whether recent reads had to wait for the disk, so that the next ones may have to.
+    pub fn is_cold(&self) -> bool {
+        self.shared.backend.is_cold()
     }
 
     /// Speeds up the deletes of compactions because a caller waits for them, until the returned
@@ -165,6 +179,23 @@ impl Views {
     pub fn sizes(&self) -> Result<Sizes, crate::Error> {
         self.shared.sizes()
     }
+
+    /// Like [`Views::sizes`], with the used bytes that count for a quota. Compression gains at most
+    /// a factor of eight, or nothing would limit backups and responses. It gains nothing below a
+    /// quota of 1 GiB, which is set to restrain clients rather than to fit a disk.
+    ///
+    /// # Errors
+    /// Those of the backend.
+    pub fn sizes_for_quota(&self, quota_bytes: Option<u64>) -> Result<Sizes, crate::Error> {
+        let is_small = quota_bytes.is_some_and(|bytes| bytes < 1 << 30);
+        let plain = self.shared.current.load().index.totals().bytes;
+        let least = if is_small { plain } else { plain / 8 };
+        let sizes = self.sizes()?;
+        Ok(Sizes {
+            allocated_bytes: sizes.allocated_bytes.max(least),
+            used_bytes: sizes.used_bytes.max(least),
+        })
+    }
 }
 
 /// A caller that waits for the deletes of compactions.
@@ -191,6 +222,13 @@ pub(crate) struct SharedState {
     pub(crate) deleting: AtomicI64,
     pub(crate) compaction_finished: AtomicI64,
     pub(crate) flushed_index: AtomicU64,
+    /// Number of the newest view that is durable.
+    pub(crate) flushed_view: AtomicU64,
+    /// Uncompressed bytes that were flushed since the start.
+    pub(crate) written_bytes: AtomicU64,
+    /// Whether the start has built the index from checkpoints.
+    pub(crate) has_resumed: bool,
+    pub(crate) compresses: AtomicBool,
     pub(crate) unflushed_bytes: AtomicUsize,
     /// The sizes of the backend before a commit whose rows still count as unflushed.
     pub(crate) sizes_before_commit: Mutex<Option<Sizes>>,
@@ -211,6 +249,13 @@ pub(crate) struct SharedState {
 }
 
 impl SharedState {
+    pub(crate) fn request_flush(&self) {
+        if let Some(signal) = self.signal.upgrade() {
+            // Without a flusher nothing becomes durable any more, and the member is stopping.
+            let _flusher_gone = signal.send(FlushSignal::FlushWanted);
+        }
+    }
+
     pub(crate) fn sizes(&self) -> Result<Sizes, crate::Error> {
         // No flush begins or ends between the two readings.
         let before_commit = self.sizes_before_commit.lock();
@@ -226,6 +271,8 @@ impl SharedState {
     pub(crate) fn count_as_flushed(&self, bytes: usize) {
         let mut before_commit = self.sizes_before_commit.lock();
         self.unflushed_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.written_bytes
+            .fetch_add(bytes as u64, Ordering::Relaxed);
         *before_commit = None;
     }
 

@@ -15,6 +15,9 @@ pub struct WorkLimit {
     /// The remaining work, or `None` once a read has exceeded the limit.
     left: Cell<Option<u64>>,
     canceled: Option<Arc<AtomicBool>>,
+    /// Whether the read runs on a thread that others wait for.
+    is_urgent: bool,
+    may_wait: bool,
 }
 
 impl WorkLimit {
@@ -29,6 +32,8 @@ impl WorkLimit {
         WorkLimit {
             left: Cell::new(Some(bytes)),
             canceled: None,
+            is_urgent: false,
+            may_wait: true,
         }
     }
 
@@ -39,6 +44,43 @@ impl WorkLimit {
             canceled: Some(flag),
             ..self
         }
+    }
+
+    /// For a thread that others wait for: decompressing counts too. Other limits leave that out, so
+    /// that they are the same on all members, however each has stored its rows.
+    pub fn urgent(self) -> WorkLimit {
+        WorkLimit {
+            is_urgent: true,
+            ..self
+        }
+    }
+
+    /// Like [`WorkLimit::urgent`], and the read also ends at a row for which it might have to wait
+    /// for the disk.
+    pub fn in_memory(self) -> WorkLimit {
+        WorkLimit {
+            may_wait: false,
+            ..self.urgent()
+        }
+    }
+
+    pub(crate) fn is_urgent(&self) -> bool {
+        self.is_urgent
+    }
+
+    pub(crate) fn may_wait(&self) -> bool {
+        self.may_wait
+    }
+
+    /// Fails, as if the limit were exceeded.
+    pub(crate) fn give_up(&self) -> Result<(), Error> {
+        self.left.set(None);
+        self.check()
+    }
+
+    /// Like [`WorkLimit::spend`], for work that other members may not have.
+    pub(crate) fn spend_alone(&self, work: u64) -> Result<(), Error> {
+        self.spend(if self.is_urgent { work } else { 0 })
     }
 
     /// Subtracts `work` from the limit, or fails if that exceeds it.

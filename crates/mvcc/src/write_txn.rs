@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::change::{Change, ChangeKind, Changes};
 use crate::evaluate::{Evaluation, Sink, ViewRows};
-use crate::index::{Direction, IndexWrite, KeyRecord};
+use crate::index::{Direction, IndexWrite, KeyRecord, RowFacts};
 use crate::overlay::{OverlayRow, OverlayRows};
 use crate::query::RangeQuery;
 use crate::row::KeyValue;
@@ -137,17 +137,7 @@ impl<'s> WriteTxn<'s> {
 
     /// Writes a key, and attaches it to `lease`, or to none if that is 0.
     pub fn put(&mut self, key: &[u8], value: &[u8], lease: i64) {
-        let revision = self.next_revision();
-        let record = self.space.index.write(key, IndexWrite::Put(revision));
-        let row = self.space.arena.encode(&KeyValue {
-            key,
-            create_revision: record.create,
-            mod_revision: record.main,
-            version: record.version,
-            value,
-            lease,
-        });
-        self.push(ChangeKind::Put, &record, lease, row);
+        self.change(ChangeKind::Put, key, value, lease);
     }
 
     /// Deletes the keys of a range in key order. Each is a change of its own.
@@ -179,7 +169,7 @@ impl<'s> WriteTxn<'s> {
             result?;
         }
         before.walk(range, i64::MAX, Direction::Up, |key, _| {
-            self.delete(key);
+            self.change(ChangeKind::Delete, key, &[], 0);
             deleted.count += 1;
             ControlFlow::Continue(())
         });
@@ -202,17 +192,27 @@ impl<'s> WriteTxn<'s> {
         }
     }
 
-    fn delete(&mut self, key: &[u8]) {
+    fn change(&mut self, kind: ChangeKind, key: &[u8], value: &[u8], lease: i64) {
         let revision = self.next_revision();
-        let record = self.space.index.write(key, IndexWrite::Delete(revision));
-        let row = self.space.arena.encode(&KeyValue {
-            key,
-            ..KeyValue::default()
+        let (write, mod_revision) = match kind {
+            ChangeKind::Put => (IndexWrite::Put(revision), revision.main),
+            // The row of a tombstone has only the key.
+            ChangeKind::Delete => (IndexWrite::Delete(revision), 0),
+        };
+        let mut row = Bytes::new();
+        let record = self.space.index.write(key, |newest| {
+            let record = write.record(newest);
+            row = self.space.arena.encode(&KeyValue {
+                key,
+                create_revision: record.create,
+                mod_revision,
+                version: record.version,
+                value,
+                lease,
+            });
+            let checksum = crc32c::crc32c(&row);
+            (record.of_length(row.len()), RowFacts { checksum, lease })
         });
-        self.push(ChangeKind::Delete, &record, 0, row);
-    }
-
-    fn push(&mut self, kind: ChangeKind, record: &KeyRecord, lease: i64, row: Bytes) {
         self.changes.push(Change {
             revision: record.revision(),
             kind,
@@ -242,7 +242,9 @@ impl<'s> WriteTxn<'s> {
             return Ok(row.encoded.clone());
         }
         self.space.read_txn()?;
-        self.rows().get(revision).map(Bytes::copy_from_slice)
+        let mut buffer = Vec::new();
+        let row = self.rows().get(revision, &mut buffer)?;
+        Ok(Bytes::copy_from_slice(row))
     }
 
     fn rows(&self) -> ViewRows<'_> {

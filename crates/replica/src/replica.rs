@@ -130,6 +130,7 @@ impl StateMachine for Replica {
 
     fn install(&mut self, state: &SnapshotMeta) -> Result<(), BoxError> {
         self.install_state(state)?;
+        self.summaries.forget_digests();
         self.update_own_membership();
         Ok(())
     }
@@ -274,7 +275,8 @@ impl Replica {
     fn apply_step(&mut self, entries: &mut std::vec::IntoIter<Entry>) -> Result<(), BoxError> {
         // Rows that could fill the memory were published with earlier steps.
         self.parts.store.keyspace().wait_for_room()?;
-        let stored_bytes = self.parts.store.keyspace().views().sizes()?.used_bytes;
+        let views = self.parts.store.keyspace().views();
+        let stored_bytes = views.sizes_for_quota(self.parts.quota.bytes)?.used_bytes;
         let mut batch = BatchResults {
             stored_bytes,
             answers: Vec::with_capacity(entries.len()),
@@ -323,6 +325,9 @@ impl Replica {
             .map_err(failed)?;
         if is_start {
             self.summaries.push(index, self.parts.store.summary());
+        }
+        if is_start || matches!(applied.answer, Ok(Answer::Compaction(_))) {
+            self.summaries.note_digest(self.parts.store.keyspace());
         }
         if let (Some(meter), Ok(answer)) = (meter, &applied.answer) {
             meter.add(answer.row_bytes());

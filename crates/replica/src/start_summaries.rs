@@ -3,9 +3,13 @@
 //! Users, leases and members have no history, so two members can compare them only if both have
 //! summarised them at the same entry. Each start publishes the member's name through the log, and
 //! all members make a summary when they apply that entry.
+//!
+//! There and at each compaction they also note the digest of their keys, which the key index knows
+//! only for the newest revision.
 
 use std::collections::VecDeque;
 
+use ferrod_mvcc::KeySpace;
 use ferrod_node::LogIndex;
 use ferrod_store::Summary;
 use parking_lot::Mutex;
@@ -18,6 +22,8 @@ const KEPT_MAX: usize = 64;
 pub struct StartSummaries {
     /// The latest comes last.
     kept: Mutex<VecDeque<(LogIndex, Summary)>>,
+    /// Revisions with the digest of the keys; the latest comes last.
+    digests: Mutex<VecDeque<(i64, u64)>>,
 }
 
 impl StartSummaries {
@@ -31,6 +37,25 @@ impl StartSummaries {
         let kept = self.kept.lock();
         let found = kept.iter().find(|(at, _)| *at == index);
         found.map(|(_, summary)| *summary)
+    }
+
+    /// The revisions that have a digest of the keys, with it, the latest first.
+    pub fn digests(&self) -> Vec<(i64, u64)> {
+        self.digests.lock().iter().rev().copied().collect()
+    }
+
+    pub(crate) fn note_digest(&self, keys: &KeySpace) {
+        let mut digests = self.digests.lock();
+        digests.retain(|(revision, _)| *revision != keys.revision());
+        if digests.len() == KEPT_MAX {
+            digests.pop_front();
+        }
+        digests.push_back((keys.revision(), keys.keys_digest()));
+    }
+
+    /// Forgets the digests, because a snapshot has replaced the keys that they describe.
+    pub(crate) fn forget_digests(&self) {
+        self.digests.lock().clear();
     }
 
     pub(crate) fn push(&self, index: LogIndex, summary: Summary) {

@@ -1,5 +1,6 @@
 //! The watch streams of one runtime: their hub, and the wakers of streams with new messages.
 
+mod cold;
 mod events;
 mod store_history;
 
@@ -16,6 +17,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::{CompletionQueue, Completions};
+use cold::HeldEvents;
 pub(crate) use events::batch as event_batch;
 use store_history::StoreHistory;
 
@@ -33,6 +35,7 @@ pub struct WatchStreams {
 
 struct StreamState {
     hub: Option<Hub>,
+    held: HeldEvents,
     wakers: HashMap<StreamId, Waker>,
     history: StoreHistory,
     /// Number of events that earlier hubs have processed.
@@ -46,6 +49,7 @@ impl WatchStreams {
         let history = StoreHistory::new(views.reader());
         let state = Mutex::new(StreamState {
             hub: None,
+            held: HeldEvents::default(),
             wakers: HashMap::new(),
             history,
             past_events: 0,
@@ -85,6 +89,7 @@ impl WatchStreams {
             state.past_events += stats.events_total;
             self.completions.set_wants_events(false);
             state.hub = None;
+            state.held = HeldEvents::default();
             state.history.idle();
         }
     }
@@ -112,6 +117,7 @@ impl WatchStreams {
         let mut state = self.state.lock();
         let StreamState {
             hub: Some(hub),
+            held,
             history,
             ..
         } = &mut *state
@@ -120,16 +126,24 @@ impl WatchStreams {
         };
         if let Some(installed) = &published.installed {
             // A hub that was created after the snapshot was installed already knows its state.
-            if installed.revision >= hub.revision().0 {
+            if installed.revision >= held.last().unwrap_or(hub.revision()).0 {
+                *held = HeldEvents::default();
                 let compacted = Revision(installed.compacted.max(0));
                 hub.on_install(Revision(installed.revision), compacted);
             }
         }
         // Events that were published while the hub was created may arrive again.
+        let newest = held.last().unwrap_or(hub.revision());
         let known = published
             .events
-            .partition_point(|batch| batch.revision() <= hub.revision());
-        hub.on_batches(&published.events[known..], history);
+            .partition_point(|batch| batch.revision() <= newest);
+        let new = &published.events[known..];
+        if !held.is_empty() || (self.views.is_cold() && !hub.previous_rows(new).is_empty()) {
+            held.add(new, hub, 4 * self.limits.ring_bytes_max);
+            self.behind.notify_one();
+        } else {
+            hub.on_batches(new, history);
+        }
         if let Some(compacted) = published.compacted.filter(|compacted| *compacted > 0) {
             hub.on_compaction(Revision(compacted));
         }
@@ -221,12 +235,14 @@ impl WatchStreams {
         let mut state = self.state.lock();
         let StreamState {
             hub: Some(hub),
+            held,
             history,
             ..
         } = &mut *state
         else {
             return false;
         };
+        held.deliver(Revision(i64::MAX), hub, history);
         hub.catch_up(history);
         let again = hub.is_behind();
         self.wake(&mut state);
@@ -267,6 +283,57 @@ mod tests {
     use ferrod_watch::WatcherOptions;
 
     use super::*;
+
+    /// While the database is cold, the thread of a runtime reads no previous row.
+    #[tokio::test]
+    async fn events_wait_in_order_for_their_previous_rows() {
+        let memory = Arc::new(ferrod_mvcc::backend::Memory::new());
+        let opened = KeySpace::open(memory.clone(), KeySpaceOptions::default(), &mut |_| {});
+        let (mut space, _flusher) = opened.unwrap();
+        let streams = WatchStreams::new(space.views(), Arc::default(), HubLimits::default());
+        let stream = streams.open();
+        let watch = |start_revision| {
+            StreamRequest::Create(CreateRequest {
+                range: KeyRange::from_request("a".into(), "z".into()),
+                start_revision,
+                watch_id: 0,
+                options: WatcherOptions {
+                    prev_kv: true,
+                    ..WatcherOptions::default()
+                },
+                denied: None,
+            })
+        };
+        let revisions = || {
+            let mut found = Vec::new();
+            streams.poll(stream, Waker::noop(), drop, |(), response| {
+                if let ferrod_watch::Body::Events { events, .. } = &response.body {
+                    found.push((response.header_revision.0, events.count()));
+                }
+                true
+            });
+            found
+        };
+        streams.request(stream, watch(0));
+        memory.set_cold(true);
+        for (index, key) in (1..).zip([b"a", b"a", b"b"]) {
+            let mut txn = space.write();
+            txn.put(key, b"value", 0);
+            let events = vec![event_batch(&txn.commit())];
+            space.publish(EntryId { index, term: 1 });
+            let published = Completions {
+                events,
+                ..Completions::default()
+            };
+            streams.feed(&published);
+        }
+        assert_eq!(revisions(), [(2, 1)], "only the first has no previous row");
+        while streams.catch_up_without_blocking().await {}
+        assert_eq!(revisions(), [(4, 2)]);
+        streams.request(stream, watch(1));
+        while streams.catch_up_without_blocking().await {}
+        assert_eq!(revisions().iter().map(|(_, count)| count).sum::<usize>(), 3);
+    }
 
     fn generations(directory: &Path) -> usize {
         std::fs::read_dir(directory).unwrap().count()

@@ -11,6 +11,7 @@ mod keys;
 mod member_routes;
 mod origins;
 mod state;
+mod usage;
 pub(crate) mod web_socket;
 
 use std::sync::Arc;
@@ -23,6 +24,7 @@ use tonic::Status;
 
 use crate::dashboard;
 use ferrod_grpc::internal::InProcessClient;
+use ferrod_grpc::internal::dispatch::USAGE_PATH;
 use ferrod_grpc::internal::reply::{self, ReplyBody};
 pub(crate) use origins::{ByDefault, Origins};
 pub(crate) use state::HttpState;
@@ -39,6 +41,8 @@ enum Interface {
     V2,
     /// Values as they are.
     Kv,
+    /// Who fills the store, and who calls this member.
+    Usage,
     /// The page for browsers, which calls the other interfaces.
     Dashboard,
 }
@@ -49,6 +53,7 @@ impl Interface {
             "v3" | "v3beta" => Some(Interface::Gateway),
             "v2" => Some(Interface::V2),
             "kv" => Some(Interface::Kv),
+            "usage" if path == "/usage" => Some(Interface::Usage),
             "dashboard" => Some(Interface::Dashboard),
             _ => None,
         }
@@ -74,7 +79,7 @@ impl Interfaces {
     /// Whether a path belongs to one of them.
     pub(crate) fn serve(&self, path: &str) -> bool {
         match Interface::from_path(path) {
-            Some(Interface::Gateway) => self.gateway,
+            Some(Interface::Gateway | Interface::Usage) => self.gateway,
             Some(Interface::V2) => self.v2,
             Some(Interface::Kv) => self.kv,
             Some(Interface::Dashboard) => true,
@@ -89,9 +94,12 @@ pub(crate) fn foreign_pages<B>(request: &Request<B>) -> Option<ByDefault> {
     let path = request.uri().path();
     match Interface::from_path(path) {
         Some(Interface::Gateway) if !web_socket::is_requested(request) => Some(ByDefault::All),
-        Some(Interface::Gateway | Interface::V2 | Interface::Kv) => Some(ByDefault::None),
+        Some(Interface::Gateway | Interface::V2 | Interface::Kv | Interface::Usage) => {
+            Some(ByDefault::None)
+        }
         Some(Interface::Dashboard) => None,
         // A browser asks before it sends a gRPC call, which it can do over TLS.
+        None if path == USAGE_PATH => Some(ByDefault::None),
         None => Rpc::from_path(path).map(|_| ByDefault::None),
     }
 }
@@ -114,6 +122,7 @@ pub(crate) async fn answer(
         Some(Interface::Gateway) => Box::pin(gateway::answer(client, request)).await,
         Some(Interface::V2) => Box::pin(keys::v2(client, state, request)).await,
         Some(Interface::Kv) => Box::pin(keys::kv(client, state, request)).await,
+        Some(Interface::Usage) => Box::pin(usage::answer(client, state, request)).await,
         Some(Interface::Dashboard) => {
             reply::page(dashboard::answer(client.engine(), &state.reports, &request).await)
         }

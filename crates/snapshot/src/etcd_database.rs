@@ -159,7 +159,8 @@ impl EtcdDatabase {
             let value = Bytes::copy_from_slice(&number.to_be_bytes());
             self.put(Bucket::Meta, Bytes::from_static(key), value);
         }
-        let mut import = Import::begin(backend, applied)?;
+        // Otherwise the data of a member that compresses might exceed its quota after a restore.
+        let mut import = Import::begin(backend, applied)?.compressing();
         let imported = self.import_keys(&mut import, progress)?;
         if bump > 0 {
             let revision = i64::try_from(bump).ok();

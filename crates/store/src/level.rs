@@ -31,7 +31,11 @@ impl ClusterLevel {
     /// The highest level that this program supports.
     ///
     /// At level 2, all members stop at what they do not know, and programs of level 1 are kept out.
-    pub const SUPPORTED: ClusterLevel = ClusterLevel(2);
+    pub const SUPPORTED: ClusterLevel = ClusterLevel::LARGE_STORES;
+
+    /// From this level on, members compress values, write checkpoints of the key index, and compare
+    /// large stores by digests.
+    pub const LARGE_STORES: ClusterLevel = ClusterLevel(3);
 
     /// The request that raises a cluster to this level.
     #[must_use]

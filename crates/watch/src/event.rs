@@ -23,7 +23,8 @@ pub struct Event {
     pub(crate) key: Bytes,
     pub(crate) row: Bytes,
     plain: OnceLock<Bytes>,
-    pub(crate) with_previous: OnceLock<Bytes>,
+    /// Has `None` if the event with its previous row is too long to be kept.
+    pub(crate) with_previous: OnceLock<Option<Bytes>>,
 }
 
 impl Event {

@@ -25,17 +25,21 @@ impl<H: History + ?Sized> EventEncoder<'_, H> {
         if !prev_kv || event.kind == EventKind::Create {
             return event.plain();
         }
-        if let Some(encoded) = event.with_previous.get() {
-            return encoded;
-        }
-        let encoded = self.large.take().unwrap_or_else(|| self.with_previous());
-        // An event may be kept for a long time, and its memory is counted before the previous row
-        // is known.
-        if encoded.len() <= KEPT_PER_BYTE * event.bytes() {
-            event.with_previous.get_or_init(|| encoded)
-        } else {
+        // Another thread that needs it meanwhile waits, and does not read the row again.
+        let kept = event.with_previous.get_or_init(|| {
+            let encoded = self.with_previous();
+            // An event may be kept for a long time, and its memory is counted before the previous
+            // row is known.
+            if encoded.len() <= KEPT_PER_BYTE * event.bytes() {
+                return Some(encoded);
+            }
+            self.large = Some(encoded);
+            None
+        });
+        kept.as_ref().unwrap_or_else(|| {
+            let encoded = self.large.take().unwrap_or_else(|| self.with_previous());
             self.large.insert(encoded)
-        }
+        })
     }
 
     fn with_previous(&self) -> Bytes {
@@ -94,7 +98,7 @@ mod tests {
             // The watchers of one delivery still share it.
             let first = encoder.encode(true).as_ptr();
             assert_eq!(encoder.encode(true).as_ptr(), first);
-            assert_eq!(event.with_previous.get().is_some(), is_kept);
+            assert_eq!(event.with_previous.get().unwrap().is_some(), is_kept);
         }
     }
 }

@@ -21,6 +21,9 @@ pub trait History {
     /// Returns the encoded `KeyValue` that `key` had at the end of revision `at`. Returns `None` if
     /// the key did not exist, or if that revision was compacted.
     fn previous(&self, key: &[u8], at: Revision) -> Option<Bytes>;
+
+    /// Announces a call of [`History::previous`], so that a disk can read several rows at once.
+    fn expect_previous(&self, _key: &[u8], _at: Revision) {}
 }
 
 /// A request for history.

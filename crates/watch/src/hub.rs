@@ -20,6 +20,7 @@ mod catch_up;
 mod collected;
 mod groups;
 mod live;
+mod look_ahead;
 mod stream;
 #[cfg(test)]
 mod tests;

@@ -119,7 +119,14 @@ async fn put(client: &Client, number: usize) -> Result<(), tonic::Status> {
 }
 
 fn value(number: usize) -> Vec<u8> {
-    format!("{number}-").repeat(2_000).into_bytes()
+    noise(number, 2_000 * format!("{number}-").len())
+}
+
+/// Bytes that take their length on a disk, because they cannot be compressed.
+fn noise(seed: usize, len: usize) -> Vec<u8> {
+    let mut bytes = vec![0; len];
+    fastrand::Rng::with_seed(seed as u64).fill(&mut bytes);
+    bytes
 }
 
 /// Checks that the keys below `count` have their values, and that the member accepts another one.

@@ -20,7 +20,7 @@ async fn level(cluster: &Cluster, member: usize) -> Result<u32> {
 }
 
 /// Waits until all members have this level, also in their directories.
-async fn wait_for_level(cluster: &Cluster, wanted: u32) -> Result<()> {
+pub(crate) async fn wait_for_level(cluster: &Cluster, wanted: u32) -> Result<()> {
     for member in cluster.members() {
         let file = cluster.setup(member).data_dir().join("member/snap");
         let reached = poll(PATIENCE, async || {

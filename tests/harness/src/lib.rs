@@ -48,6 +48,7 @@ pub mod http2;
 pub mod leader_kills;
 pub mod member_files;
 pub mod not_judged;
+pub mod page_cache;
 pub mod pages;
 pub mod programs;
 pub mod proxy;

@@ -61,7 +61,16 @@ pub fn anonymous_memory(pid: u32) -> Result<u64> {
     Ok(kib * 1024)
 }
 
-fn field(text: &str, name: &str) -> Option<u64> {
+/// Bytes that `pid` has caused to be read from storage.
+///
+/// # Errors
+/// When the process is gone or the kernel does not tell.
+pub fn read_bytes(pid: u32) -> Result<u64> {
+    let io = std::fs::read_to_string(format!("/proc/{pid}/io")).context("read io")?;
+    field(&io, "read_bytes:").context("the kernel reports read_bytes")
+}
+
+pub(crate) fn field(text: &str, name: &str) -> Option<u64> {
     let line = text.lines().find(|line| line.starts_with(name))?;
     line[name.len()..].split_whitespace().next()?.parse().ok()
 }

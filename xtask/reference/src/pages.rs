@@ -108,11 +108,15 @@ fn with_placeholders(template: &str) -> String {
     let mut line = text(parts.next().unwrap());
     for part in parts {
         let (inside, after) = part.split_once("}}").unwrap();
-        let variable = inside.split_whitespace().next().unwrap();
-        let name = variable
-            .trim_start_matches("$labels.")
-            .trim_start_matches('$');
-        line += &format!(" *{name}*{after}");
+        let word = inside.trim_start_matches('-').split_whitespace().next();
+        line += &match word.unwrap() {
+            "if" | "end" => after.to_owned(),
+            "else" => format!(" or {after}"),
+            variable => {
+                let name = variable.trim_start_matches("$labels.");
+                format!(" *{}*{after}", name.trim_start_matches('$'))
+            }
+        };
     }
     line.split_whitespace().collect::<Vec<_>>().join(" ")
 }

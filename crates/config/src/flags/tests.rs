@@ -59,7 +59,7 @@ distributed-tracing-service-name=etcd distributed-tracing-instance-id=
 distributed-tracing-sampling-rate=0 enable-grpc-gateway=true enable-v2=true enable-kv=true corrupt-check-time=0s
 compact-hash-check-time=1m0s compaction-batch-limit=0 compaction-sleep-interval=0s
 watch-progress-notify-interval=0s downgrade-check-time=5s warning-apply-duration=100ms
-warning-unary-request-duration=300ms bootstrap-defrag-threshold-megabytes=0 max-learners=1
+warning-unary-request-duration=300ms backend-compression=true index-checkpoint-bytes=67108864 auto-defrag-delay=1m0s bootstrap-defrag-threshold-megabytes=0 max-learners=1
 feature-gates= force-new-cluster=false unsafe-no-fsync=false config-file= version=false
 unsafe-network-file-system=false
 cluster-active-size= cluster-remove-delay= cluster-sync-interval= config= force= max-result-buffer=

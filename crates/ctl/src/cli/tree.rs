@@ -32,6 +32,7 @@ pub(crate) const GROUPS: [(&str, &[&str]); 6] = [
             "move-leader",
             "snapshot",
             "top",
+            "usage",
         ],
     ),
     ("Concurrency commands", &["elect", "lock"]),
@@ -109,7 +110,7 @@ pub(crate) fn tree(program: &'static str) -> clap::Command {
 
 fn has_command(program: &str, name: &str) -> bool {
     match program {
-        ETCDCTL => !["debug", "hashkv", "ls", "migrate", "top", "tree"].contains(&name),
+        ETCDCTL => !["debug", "hashkv", "ls", "migrate", "top", "tree", "usage"].contains(&name),
         ETCDUTL => [
             "completion",
             "defrag",

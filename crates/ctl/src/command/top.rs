@@ -1,8 +1,9 @@
 //! `top`: members, rates and latencies in a terminal, refreshed every second.
 //!
-//! All numbers come from `/metrics`, so it works with etcd, too. Only the directories that are
-//! written most come from a watch.
+//! The numbers of members come from `/metrics`, so it works with etcd, too. ferrod also reports its
+//! callers. With other servers, the directories that are written most come from a watch.
 
+mod callers;
 mod sample;
 mod view;
 mod writes;
@@ -23,8 +24,9 @@ use crate::Error;
 use crate::cli::Top;
 use crate::interrupt::Interrupt;
 use crate::session::{Session, Settings};
+use callers::{CallerRates, Reports};
 use sample::{MemberRates, Sample};
-use writes::Writes;
+use writes::{Hottest, Writes};
 
 const PERIOD: Duration = Duration::from_secs(1);
 /// A member that needs longer is shown without numbers.
@@ -45,7 +47,11 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
         endpoints,
         settings: settings.clone(),
     };
-    let mut writes = match args.no_keys {
+    let mut reports = match args.no_keys {
+        true => None,
+        false => Reports::begin(&settings, &members.endpoints).await,
+    };
+    let mut writes = match args.no_keys || reports.is_some() {
         true => Writes::none(),
         false => Writes::watch(&settings.client(None).await?),
     };
@@ -57,7 +63,8 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
             never = writes.follow() => match never {},
         };
         let mut buffer = Buffer::empty(REPORT);
-        view::draw(&rates, &writes.hottest(), REPORT, &mut buffer);
+        let (hottest, callers) = activity(&mut reports, &mut writes).await;
+        view::draw(&rates, &hottest, &callers, REPORT, &mut buffer);
         return Ok(session.terminal.say(view::text(&buffer))?);
     }
     let mut interrupt = Interrupt::new()?;
@@ -69,9 +76,9 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
         tokio::select! {
             _ = ticks.tick() => {
                 let rates = members.measure().await;
-                let hottest = writes.hottest();
+                let (hottest, callers) = activity(&mut reports, &mut writes).await;
                 let drawn = screen.draw(|frame| {
-                    view::draw(&rates, &hottest, frame.area(), frame.buffer_mut());
+                    view::draw(&rates, &hottest, &callers, frame.area(), frame.buffer_mut());
                 });
                 if let Err(error) = drawn {
                     break Err(error.into());
@@ -84,6 +91,14 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
     };
     ratatui::restore();
     ended
+}
+
+async fn activity(reports: &mut Option<Reports>, writes: &mut Writes) -> (Hottest, CallerRates) {
+    let Some(reports) = reports else {
+        return (writes.hottest(), CallerRates::default());
+    };
+    let callers = reports.rates().await;
+    (callers.written_most(), callers)
 }
 
 /// The members at the endpoints, with their metrics of the last time.

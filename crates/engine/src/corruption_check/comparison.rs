@@ -12,8 +12,7 @@ use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use super::hashes::HashKind;
 use super::verdict::{HashVerdict, PeerHash, compare_hashes};
-use super::{CorruptionChecker, HashPoint};
-use crate::engine::Engine;
+use super::{CorruptionChecker, HashPoint, newest};
 
 /// Limit of attempts to compare the newest state. A compaction in between makes an attempt fail.
 const ATTEMPTS_MAX: usize = 4;
@@ -31,7 +30,7 @@ const REQUEST_PAUSE: Duration = Duration::from_secs(1);
 /// Compares the members while this one leads. Never returns.
 pub async fn compare(checker: Arc<CorruptionChecker>, checks: CorruptionCheckConfig) {
     let mut compactions = every(checks.compactions).await;
-    let mut newest = every(checks.newest).await;
+    let mut whole = every(checks.newest).await;
     let mut comparison = Comparison {
         checker: checker.clone(),
         checked: -1,
@@ -40,8 +39,8 @@ pub async fn compare(checker: Arc<CorruptionChecker>, checks: CorruptionCheckCon
     loop {
         tokio::select! {
             () = tick(&mut compactions) => comparison.compare_compactions().await,
-            () = tick(&mut newest) => comparison.compare_newest().await,
-            () = checker.comparison_requested.notified() => comparison.compare_newest().await,
+            () = tick(&mut whole) => comparison.compare_newest(Depth::AllRows).await,
+            () = checker.comparison_requested.notified() => comparison.compare_newest(Depth::Cheap).await,
         }
     }
 }
@@ -129,12 +128,12 @@ pub async fn check_before_serving(checker: &CorruptionChecker) -> Result<(), Str
     Ok(())
 }
 
-pub(super) fn newest(engine: &Engine) -> HashPoint {
-    let view = engine.views.load();
-    HashPoint {
-        revision: view.revision(),
-        compacted: view.compacted(),
-    }
+/// How much a comparison of the newest state may read.
+#[derive(Debug, Clone, Copy)]
+enum Depth {
+    /// The rows of a small store, and none of a large one.
+    Cheap,
+    AllRows,
 }
 
 /// The task that compares the members.
@@ -168,15 +167,16 @@ impl Comparison {
             self.matched_at = self.checker.engine.clock.now();
             return;
         }
-        let mut unchecked = self.checker.engine.views.compaction_hashes();
-        unchecked.retain(|hash| hash.hash_revision > self.checked);
+        let hashes = self.checker.engine.views.compaction_hashes().into_iter();
+        let mut unchecked = self.checker.digest_points();
+        unchecked.extend(hashes.map(|hash| HashPoint {
+            revision: hash.hash_revision,
+            compacted: hash.compact_revision,
+        }));
+        unchecked.retain(|point| point.revision > self.checked);
         let (mut checked, mut has_matched) = (0, unchecked.is_empty());
-        for own in unchecked {
+        for point in unchecked {
             checked += 1;
-            let point = HashPoint {
-                revision: own.hash_revision,
-                compacted: own.compact_revision,
-            };
             if self.compare_compaction(point).await {
                 has_matched = true;
                 break;
@@ -192,7 +192,7 @@ impl Comparison {
             self.matched_at = now;
         } else if now >= self.matched_at + UNMATCHED_MAX {
             self.matched_at = now;
-            self.compare_newest().await;
+            self.compare_newest(Depth::Cheap).await;
         }
     }
 
@@ -221,14 +221,17 @@ impl Comparison {
 
     /// Compares the newest state of all members. Only a second mismatch counts. If there is no
     /// majority, members without a hash get more time, because they might decide.
-    async fn compare_newest(&mut self) {
+    async fn compare_newest(&mut self, depth: Depth) {
         let mut differed = false;
         for attempt in 1..=ATTEMPTS_MAX {
             if !self.is_responsible() {
                 return;
             }
-            let point = newest(&self.checker.engine);
-            let hashes = self.checker.hashes_of(point, HashKind::Now).await;
+            let (point, kind) = match depth {
+                Depth::Cheap => self.checker.cheap_point(),
+                Depth::AllRows => (newest(&self.checker.engine), HashKind::Now),
+            };
+            let hashes = self.checker.hashes_of(point, kind).await;
             let verdict = compare_hashes(&hashes);
             let is_certain = match &verdict {
                 HashVerdict::Equal => return log_equal(point, &hashes),
@@ -245,7 +248,7 @@ impl Comparison {
                 }
             };
             if is_certain {
-                return self.act_on(point, HashKind::Now, &hashes, verdict).await;
+                return self.act_on(point, kind, &hashes, verdict).await;
             }
             differed |= matches!(
                 verdict,

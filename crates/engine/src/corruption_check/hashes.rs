@@ -51,6 +51,9 @@ impl CorruptionChecker {
         point: HashPoint,
         kind: HashKind,
     ) -> Result<Option<u32>, RequestError> {
+        if point.is_of_digest() {
+            return Ok(self.digest_at(point.revision));
+        }
         let is_of_point = |compacted: i64| compacted == point.compacted;
         if kind == HashKind::OfCompaction {
             let known = self.engine.views.compaction_hash(point.revision);

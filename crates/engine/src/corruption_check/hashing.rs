@@ -8,6 +8,7 @@ use std::time::Duration;
 use ferrod_env::Clock;
 use ferrod_mvcc::{CompactionHasher, Views};
 use ferrod_recovery::RecoveryState;
+use ferrod_store::ClusterView;
 
 /// Limit of waiting for a compaction. The thread is woken when there is one.
 const WAIT_MAX: Duration = Duration::from_secs(60);
@@ -17,6 +18,8 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 const PAUSE_FACTOR: u32 = 40;
 /// There is no pause after a hash that took less time.
 const SHORT: Duration = Duration::from_millis(25);
+/// Interval of looking whether a large store has become small.
+const LARGE_PAUSE: Duration = Duration::from_secs(10);
 
 /// Starts the thread. It ends with the key space.
 ///
@@ -27,15 +30,49 @@ pub fn start(
     clock: Arc<dyn Clock>,
     recovery: Arc<RecoveryState>,
 ) -> io::Result<JoinHandle<()>> {
+    spawn(views, clock, recovery, || true)
+}
+
+/// Like `start_hashing`, but there are no hashes while the store is so large that members compare
+/// digests.
+///
+/// # Errors
+/// If the thread cannot be created.
+pub fn start_while_small(
+    views: &Views,
+    cluster: ClusterView,
+    clock: Arc<dyn Clock>,
+    recovery: Arc<RecoveryState>,
+) -> io::Result<JoinHandle<()>> {
+    let of_thread = views.clone();
+    spawn(views, clock, recovery, move || {
+        !super::digests::suffice(&of_thread, &cluster)
+    })
+}
+
+fn spawn(
+    views: &Views,
+    clock: Arc<dyn Clock>,
+    recovery: Arc<RecoveryState>,
+    is_wanted: impl Fn() -> bool + Send + 'static,
+) -> io::Result<JoinHandle<()>> {
     let hasher = views.compaction_hasher();
     std::thread::Builder::new()
         .name("hash".to_owned())
-        .spawn(move || run(hasher, &*clock, &recovery))
+        .spawn(move || run(hasher, &*clock, &recovery, is_wanted))
 }
 
-fn run(mut hasher: CompactionHasher, clock: &dyn Clock, recovery: &RecoveryState) {
+fn run(
+    mut hasher: CompactionHasher,
+    clock: &dyn Clock,
+    recovery: &RecoveryState,
+    is_wanted: impl Fn() -> bool,
+) {
     while !hasher.is_closed() {
         hasher.wait(WAIT_MAX);
+        while !is_wanted() && !hasher.is_closed() {
+            hasher.pause(LARGE_PAUSE);
+        }
         let began = clock.now();
         match hasher.hash_newest() {
             Ok(Some(hash)) => tracing::info!(

@@ -6,9 +6,8 @@ use ferrod_node::MemberId;
 use ferrod_recovery::Origin;
 use ferrod_store::Member;
 
-use super::comparison::newest;
 use super::hashes::HashKind;
-use super::{CorruptionChecker, HashPoint};
+use super::{CorruptionChecker, HashPoint, newest};
 
 /// Time in which a member hashes its first revision. One that lacks the revision waits longer.
 const PROMPT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -66,10 +65,10 @@ impl CorruptionChecker {
 
     /// The hash of this member, and that of another one if it has the same compaction.
     async fn hashes_at_newest(&self, other: &Member) -> Option<(u32, Option<u32>)> {
-        let point = newest(&self.engine);
+        let (point, kind) = self.cheap_point();
         let hashes = (
-            self.hash_of(point, HashKind::Now),
-            self.request_hash(other, point, HashKind::Now),
+            self.hash_of(point, kind),
+            self.request_hash(other, point, kind),
         );
         let (own, theirs) = futures_util::future::join(hashes.0, hashes.1).await;
         Some((own.ok()??, theirs.ok()?))

@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use ferrod_env::Clock;
 use ferrod_gotext::GoDuration;
-use ferrod_mvcc::{Error, FlushProgress, Flusher, KeySpaceOptions, Wake};
+use ferrod_mvcc::{Error, FlushProgress, Flusher, KeySpaceOptions, Views, Wake};
 use ferrod_node::{LogIndex, NodeHandle};
 use ferrod_recovery::RecoveryState;
 use tokio::sync::{Notify, watch};
@@ -42,6 +42,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The state of the thread that writes to the database.
 pub struct FlushLoop {
     flusher: Flusher,
+    views: Views,
+    /// The used bytes from which on deletes do not wait for snapshots.
+    scarce_bytes: u64,
     /// The configured pause between deletes. It is never shortened.
     fixed_pause: Option<Duration>,
     /// See [`flush_bytes_range`].
@@ -74,6 +77,8 @@ impl FlushLoop {
     ) -> FlushLoop {
         FlushLoop {
             flusher,
+            views: engine.views.clone(),
+            scarce_bytes: (engine.limits.quota_bytes).map_or(u64::MAX, |quota| quota / 16 * 15),
             fixed_pause,
             flush_bytes: flush_bytes_range(engine.limits.quota_bytes),
             deletes_from: Duration::ZERO,
@@ -106,6 +111,10 @@ impl FlushLoop {
     fn step(&mut self) -> Option<Result<(), Error>> {
         let wake = self.wait();
         let began = self.clock.now();
+        let used = self.views.sizes().map_or(0, |sizes| sizes.used_bytes);
+        if used >= self.scarce_bytes || self.disk_full.load(Ordering::Relaxed) {
+            self.views.prefer_deletes();
+        }
         self.flusher
             .hold_deletes(self.fixed_pause.is_some() && began < self.deletes_from);
         let flushed = self.flusher.flush();

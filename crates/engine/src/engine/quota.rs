@@ -24,7 +24,7 @@ impl Engine {
     /// defragmentation. But pages that a compaction has freed are reused, so they are available for
     /// new data.
     pub fn backend_sizes(&self) -> Result<Sizes, RequestError> {
-        let sizes = self.views.sizes();
+        let sizes = self.views.sizes_for_quota(self.limits.quota_bytes);
         let sizes = sizes.map_err(|error| RequestError::backend(&error))?;
         let without_spare = sizes.allocated_bytes.saturating_sub(SPARE_BYTES);
         Ok(Sizes {

@@ -10,6 +10,7 @@ use ferrod_proto::etcdserverpb::downgrade_request::DowngradeAction;
 use ferrod_proto::etcdserverpb::request_op::Request as Op;
 use ferrod_proto::etcdserverpb::*;
 use ferrod_proto::health::{HealthCheckRequest, HealthListRequest};
+use ferrod_proto::usage::UsageRequest;
 use ferrod_proto::v3electionpb::{
     CampaignRequest, LeaderKey, LeaderRequest, ProclaimRequest, ResignRequest,
 };
@@ -57,6 +58,7 @@ audited! {
     MemberListRequest: ,
     MemberPromoteRequest: ; id,
     StatusRequest: ,
+    UsageRequest: prefix,
     DefragmentRequest: ,
     HashRequest: ,
     HashKvRequest: revision,

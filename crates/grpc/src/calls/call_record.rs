@@ -16,6 +16,7 @@ use tonic::{Code, Status};
 
 use super::status;
 use crate::audit::{AuditLog, AuditedCall, CallResult};
+use crate::callers::{Account, Callers, Cost};
 use crate::limits::connection::ConnectionLimits;
 use crate::spans::OpenSpan;
 use crate::worker::Worker;
@@ -25,6 +26,8 @@ pub struct CallRecord {
     counted: Option<RunningCall>,
     traced: Option<OpenSpan>,
     audited: Option<(Arc<AuditLog>, Arc<AuditedCall>)>,
+    /// Where the messages of a stream are counted for its caller.
+    account: Option<Box<(Arc<Callers>, Account)>>,
 }
 
 impl CallRecord {
@@ -39,6 +42,7 @@ impl CallRecord {
         let tracer = worker.services.tracer.as_ref();
         let audit_log = worker.services.audit_log.as_ref();
         CallRecord {
+            account: None,
             counted: Some(worker.engine.metrics.grpc.method(rpc).begin()),
             traced: tracer.and_then(|tracer| tracer.begin(rpc, headers, limits.remote)),
             audited: audit_log.map(|audit_log| {
@@ -57,6 +61,19 @@ impl CallRecord {
         if let Some(counted) = &self.counted {
             counted.method().send(messages, bytes);
         }
+        if let Some((callers, account)) = self.account.as_deref() {
+            let cost = Cost {
+                sent_bytes: bytes as u64,
+                ..Cost::default()
+            };
+            callers.count_for(account, &cost);
+        }
+    }
+
+    /// Also counts the sent messages for the caller from now on.
+    pub(super) fn counted_for(mut self, callers: &Arc<Callers>, account: Account) -> CallRecord {
+        self.account = Some(Box::new((callers.clone(), account)));
+        self
     }
 
     /// What the audit log will say about it, if there is one.

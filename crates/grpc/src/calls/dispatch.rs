@@ -32,7 +32,7 @@ use super::reply::{self, ReplyBody};
 use super::request_body::RequestBody;
 use super::{
     auth, cluster, compression, concurrency, downgrade, health, kv, lease, long_txn, maintenance,
-    range_stream, snapshot, status, watch,
+    range_stream, snapshot, status, usage, watch,
 };
 use crate::audit::{Audited, AuditedCall};
 use crate::limits::connection::ConnectionLimits;
@@ -69,24 +69,29 @@ pub(crate) fn answer_with(
 ) -> impl Future<Output = Response<ReplyBody>> + Send + use<> {
     let (parts, body) = request.into_parts();
     let (path, headers) = (parts.uri.path(), &parts.headers);
-    let Some(rpc) = Rpc::from_path(path) else {
-        return Either::Left(ready(reply::error(&unknown(path))));
+    let (rpc, kind) = match Rpc::from_path(path) {
+        Some(rpc) => (rpc, CallKind::Plain),
+        None if path == USAGE_PATH => (Rpc::Status, CallKind::Usage),
+        None => return Either::Left(ready(reply::error(&unknown(path)))),
     };
-    let is_tentative = false;
-    let answered = call(
-        worker,
-        limits,
-        rpc,
-        common_name,
-        headers,
-        body,
-        is_tentative,
-    );
+    let answered = call(worker, limits, rpc, common_name, headers, body, kind);
     Either::Right(answered)
 }
 
-/// Answers a call from the network or from this process. `is_tentative` is explained at
-/// [`AuditedCall::tentative`].
+/// The path of ferrod's own method.
+pub const USAGE_PATH: &str = "/ferrod.usage.v1.Usage/Report";
+
+/// What is special about a call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum CallKind {
+    Plain,
+    /// See [`AuditedCall::tentative`].
+    Tentative,
+    /// The method at [`USAGE_PATH`]. It is admitted and recorded as [`Rpc::Status`].
+    Usage,
+}
+
+/// Answers a call from the network or from this process.
 pub(super) fn call(
     worker: Arc<Worker>,
     limits: Arc<ConnectionLimits>,
@@ -94,8 +99,9 @@ pub(super) fn call(
     common_name: Option<&Arc<str>>,
     headers: &HeaderMap,
     mut body: RequestBody,
-    is_tentative: bool,
+    kind: CallKind,
 ) -> impl Future<Output = Response<ReplyBody>> + Send + use<> {
+    let is_tentative = kind == CallKind::Tentative;
     let record = CallRecord::begin(&worker, &limits, rpc, headers, is_tentative);
     let engine = worker.engine.clone();
     let began = engine.clock.now();
@@ -109,6 +115,7 @@ pub(super) fn call(
         }
     };
     call.audited = record.audited();
+    call.kind = kind;
     // Calls of this process only inherit the header.
     call.compresses = call.options.encoding == Encoding::Gzip
         && matches!(body, RequestBody::Network(_) | RequestBody::Other(_));
@@ -148,7 +155,8 @@ fn finish(call: &Call, record: CallRecord, answered: Answered) -> Response<Reply
                     deadline,
                     ..
                 } => {
-                    *slot = Some(record);
+                    call.count_for_caller(0, took);
+                    *slot = Some(record.counted_for(&call.worker.callers, call.account()));
                     *deadline = call
                         .time_left()
                         .map(|left| Box::pin(tokio::time::sleep(left)));
@@ -159,6 +167,7 @@ fn finish(call: &Call, record: CallRecord, answered: Answered) -> Response<Reply
                         *unsent = call.limits.unsent_of_others.add(bytes);
                     }
                     let bytes = bytes.saturating_sub(PREFIX_BYTES);
+                    call.count_for_caller(bytes, took);
                     record.count_sent(1, bytes);
                     record.end_with(pieces, took);
                     call.warn_if_slow(took, bytes);
@@ -174,6 +183,7 @@ fn finish(call: &Call, record: CallRecord, answered: Answered) -> Response<Reply
             }
         }
         Err(status) => {
+            call.count_for_caller(0, took);
             record.end(Err(&status), took);
             call.warn_if_slow(took, 0);
             reply::error(&status)
@@ -195,6 +205,7 @@ pub(crate) struct Call {
     pub(super) limits: Arc<ConnectionLimits>,
     pub(crate) options: CallOptions,
     pub(crate) rpc: Rpc,
+    kind: CallKind,
     /// Whether responses are compressed, as the requests may be.
     compresses: bool,
     pub(super) credentials: CallCredentials,
@@ -241,6 +252,7 @@ impl Call {
             limits,
             options,
             rpc,
+            kind: CallKind::Plain,
             compresses: false,
             credentials,
             user: AuthInfo::default(),
@@ -267,7 +279,7 @@ impl Call {
         &self,
         read: impl Fn(&mut Reader) -> R + Send + Sync + 'static,
     ) -> impl Future<Output = Result<R, Status>> + Send {
-        let short = WorkLimit::of(self.short_read_bytes());
+        let short = WorkLimit::of(self.short_read_bytes()).in_memory();
         match self.worker.read(|reader| reader.within(short, &read)) {
             Some(found) => Either::Left(ready(Ok(found))),
             None => {
@@ -435,6 +447,7 @@ async fn route(call: &Call, body: &mut RequestBody) -> Answered {
         Rpc::MemberList => call.unary(body, cluster::member_list).await,
         Rpc::MemberPromote => call.unary(body, cluster::member_promote).await,
         Rpc::Alarm => call.unary(body, maintenance::alarm).await,
+        Rpc::Status if call.kind == CallKind::Usage => call.unary(body, usage::report).await,
         Rpc::Status => call.unary(body, maintenance::status).await,
         Rpc::Defragment => call.unary(body, maintenance::defragment).await,
         Rpc::Hash => call.unary(body, maintenance::hash).await,

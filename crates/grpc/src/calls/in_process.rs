@@ -11,13 +11,14 @@ use std::task::{Context, Poll, ready};
 use bytes::{Buf, Bytes, BytesMut};
 use ferrod_framing::{PREFIX_BYTES, take_frame};
 use ferrod_metrics::Rpc;
+use ferrod_proto::usage::{UsageRequest, UsageResponse};
 use http::{HeaderMap, Response};
 use http_body::Body;
 use prost::Message;
 use tokio::sync::OnceCell;
 use tonic::Status;
 
-use super::dispatch::{self, Call};
+use super::dispatch::{self, Call, CallKind};
 use super::reply::ReplyBody;
 use super::request_body::{FramedMessages, RequestBody};
 use crate::limits::connection::{ConnectionLimits, HeldPermits};
@@ -32,7 +33,7 @@ pub struct InProcessClient {
     worker: Arc<Worker>,
     limits: Arc<ConnectionLimits>,
     common_name: Option<Arc<str>>,
-    is_tentative: bool,
+    kind: CallKind,
     listing: Weak<OnceCell<HeldPermits>>,
 }
 
@@ -44,7 +45,7 @@ impl InProcessClient {
             worker,
             limits,
             common_name: None,
-            is_tentative: false,
+            kind: CallKind::Plain,
             listing: Weak::new(),
         }
     }
@@ -55,7 +56,7 @@ impl InProcessClient {
             worker: call.worker.clone(),
             limits: call.limits.clone(),
             common_name: call.credentials.common_name().cloned(),
-            is_tentative: false,
+            kind: CallKind::Plain,
             listing: Weak::new(),
         }
     }
@@ -64,9 +65,25 @@ impl InProcessClient {
     /// tell that they were refused.
     pub fn tentative(&self) -> InProcessClient {
         InProcessClient {
-            is_tentative: true,
+            kind: CallKind::Tentative,
             ..self.clone()
         }
+    }
+
+    /// Calls ferrod's own method for the usage of the store.
+    ///
+    /// # Errors
+    /// Those of the call.
+    pub async fn usage(
+        &self,
+        headers: &HeaderMap,
+        request: &UsageRequest,
+    ) -> Result<UsageResponse, Status> {
+        let client = InProcessClient {
+            kind: CallKind::Usage,
+            ..self.clone()
+        };
+        client.unary(Rpc::Status, headers, request).await
     }
 
     /// The state of the member.
@@ -171,7 +188,7 @@ impl InProcessClient {
             common_name,
             headers,
             body,
-            self.is_tentative,
+            self.kind,
         ))
     }
 }

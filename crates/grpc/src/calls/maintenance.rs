@@ -1,7 +1,6 @@
 //! State of this member, alarms, digests, defragmentation.
 
 use ferrod_config::version;
-use ferrod_gotext::{GoDuration, format_size};
 use ferrod_mvcc::Reader;
 use ferrod_node::MemberId;
 use ferrod_proto::ApiError;
@@ -17,7 +16,6 @@ use tonic::Status;
 use super::dispatch::Call;
 use super::downgrade;
 use super::status::{of, of_read};
-use ferrod_engine::Engine;
 
 pub(super) async fn alarm(call: &Call, request: AlarmRequest) -> Result<AlarmResponse, Status> {
     Ok(call.propose(request).await?)
@@ -81,54 +79,17 @@ pub(super) async fn defragment(
     _request: DefragmentRequest,
 ) -> Result<DefragmentResponse, Status> {
     let engine = &call.worker.engine;
-    let disk = &engine.metrics.disk;
-    let (inflight, durations) = (
-        disk.defrag_inflight.clone(),
-        disk.backend_defrag_duration_seconds.clone(),
-    );
     let stopped = call.worker.services.serving.stop_for_defragmentation();
     let of_thread = engine.clone();
     // This runs on the other thread, which finishes even if the client cancels the call.
     let done = off_thread(move || {
         let _stopped = stopped;
-        inflight.inc();
-        let timer = durations.start_timer();
-        let done = defragment_and_log(&of_thread);
-        timer.observe_duration();
-        inflight.dec();
-        done
+        ferrod_engine::database::defragment(&of_thread)
     });
     let done = done.await?;
     done.map_err(|error| of_read(&engine.recovery, error))?;
     // Clients know this answer without a header.
     Ok(DefragmentResponse { header: None })
-}
-
-/// Defragments the backend, with the messages and the fields of etcd, which tools search for.
-fn defragment_and_log(engine: &Engine) -> Result<(), ferrod_mvcc::Error> {
-    tracing::info!("starting defragment");
-    let (began, before) = (engine.clock.now(), engine.backend.sizes()?);
-    tracing::info!(
-        "current-db-size-bytes" = before.allocated_bytes,
-        "current-db-size" = format_size(before.allocated_bytes),
-        "current-db-size-in-use-bytes" = before.used_bytes,
-        "current-db-size-in-use" = format_size(before.used_bytes),
-        "defragmenting"
-    );
-    engine.backend.defragment()?;
-    let after = engine.backend.sizes()?;
-    tracing::info!(
-        "current-db-size-bytes-diff" = signed(after.allocated_bytes) - signed(before.allocated_bytes),
-        "current-db-size-bytes" = after.allocated_bytes,
-        "current-db-size" = format_size(after.allocated_bytes),
-        "current-db-size-in-use-bytes-diff" = signed(after.used_bytes) - signed(before.used_bytes),
-        "current-db-size-in-use-bytes" = after.used_bytes,
-        "current-db-size-in-use" = format_size(after.used_bytes),
-        took = %GoDuration::from(engine.clock.now().saturating_sub(began)),
-        "finished defragmenting directory"
-    );
-    tracing::info!("finished defragment");
-    Ok(())
 }
 
 pub(super) async fn hash(call: &Call, _request: HashRequest) -> Result<HashResponse, Status> {

@@ -74,7 +74,8 @@ impl Call {
         drop(right.await?);
         let request = request.clone();
         let run = move |reader: &mut Reader| trial::run(reader, &request);
-        let tried = match worker.read(|reader| reader.within(WorkLimit::of(SHORT_READ_BYTES), &run))
+        let tried = match worker
+            .read(|reader| reader.within(WorkLimit::of(SHORT_READ_BYTES).in_memory(), &run))
         {
             Some(tried) => Some(tried),
             None => {

@@ -5,12 +5,16 @@
 //! one without a limit. So a list of many keys does not wait for a read that sorts everything for
 //! minutes. A connection gets only a part of the permits of each queue, so that a client with many
 //! calls does not delay the others.
+//!
+//! While the database is cold, no row of it is read on the thread of the connection. Short reads then
+//! have a queue of their own before the others, with the normal priority.
 
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use ferrod_env::background;
 use ferrod_mvcc::{Reader, Views, WorkLimit};
 use ferrod_proto::ApiError;
 use ferrod_requests::RequestError;
@@ -23,7 +27,11 @@ use crate::limits::unsent::Headroom;
 /// with values of 1 KiB.
 pub(crate) const SHORT_READ_BYTES: u64 = 20 << 20;
 /// Limit of the effort in each queue.
-const QUEUES: [u64; 2] = [2 << 30, u64::MAX];
+const QUEUES: [u64; 3] = [2 << 20, 2 << 30, u64::MAX];
+const COLD: usize = 0;
+const LIMITED: usize = 1;
+/// How many times more permits the queue of cold reads has.
+const COLD_FACTOR: usize = 8;
 /// Limit of concurrent reads of each queue. Each may need the memory of a whole response.
 const PERMITS_MAX: usize = 8;
 
@@ -41,7 +49,16 @@ pub(crate) struct ReadPermits([Arc<Semaphore>; QUEUES.len()]);
 
 impl ReadPermits {
     pub(crate) fn new(count: usize) -> ReadPermits {
-        ReadPermits(std::array::from_fn(|_| Arc::new(Semaphore::new(count))))
+        let count = |at| {
+            if at == COLD {
+                count * COLD_FACTOR
+            } else {
+                count
+            }
+        };
+        ReadPermits(std::array::from_fn(|at| {
+            Arc::new(Semaphore::new(count(at)))
+        }))
     }
 }
 
@@ -71,12 +88,14 @@ impl LongReads {
         limits: &ConnectionLimits,
         read: impl Fn(&mut Reader) -> R + Send + Sync + 'static,
     ) -> Result<R, RequestError> {
-        let read = self.read_in(0..QUEUES.len(), limits, read).await?;
+        let read = self
+            .read_in(self.first_queue()..QUEUES.len(), limits, read)
+            .await?;
         Ok(read.ok_or(ApiError::Stopped)?)
     }
 
-    /// As [`LongReads::read`], but only in the first queue. Returns `None` if the read exceeds its
-    /// limit.
+    /// As [`LongReads::read`], but only in the queues with a limit. Returns `None` if the read
+    /// exceeds it.
     ///
     /// # Errors
     /// `server stopped`.
@@ -85,7 +104,12 @@ impl LongReads {
         limits: &ConnectionLimits,
         read: impl Fn(&mut Reader) -> R + Send + Sync + 'static,
     ) -> Result<Option<R>, RequestError> {
-        self.read_in(0..1, limits, read).await
+        self.read_in(self.first_queue()..LIMITED + 1, limits, read)
+            .await
+    }
+
+    fn first_queue(&self) -> usize {
+        if self.views.is_cold() { COLD } else { LIMITED }
     }
 
     /// As [`LongReads::read`], for a read of the whole store, which begins in the queue without a
@@ -127,11 +151,15 @@ impl LongReads {
             };
             let effort = WorkLimit::of(QUEUES[at]).canceled_by(cancel.is_cancelled.clone());
             let (mut reader, read) = (self.views.reader(), read.clone());
-            let done = tokio::task::spawn_blocking(move || {
+            let work = move |effort| {
                 let _permits = (own_permit, permit);
                 reader.within(effort, |reader| read(reader))
-            });
-            if let Some(result) = done.await.map_err(|_| ApiError::Stopped)? {
+            };
+            let done = match at {
+                COLD => background::wait_for_disk(|| work(effort.urgent())).await,
+                _ => tokio::task::spawn_blocking(|| work(effort)).await.ok(),
+            };
+            if let Some(result) = done.ok_or(ApiError::Stopped)? {
                 return Ok(Some(result));
             }
         }

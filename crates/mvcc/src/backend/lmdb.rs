@@ -9,13 +9,16 @@
 //! The process that opens a store must hold a lock on its data directory, because LMDB itself would
 //! let a second process open it.
 
+mod at_path;
 mod cleaner;
 mod damage;
 mod defrag;
 mod directory;
 mod file_system;
+mod format;
 mod generation;
 mod options;
+mod page_cache;
 mod pages;
 mod progress;
 mod prune;
@@ -23,6 +26,7 @@ mod read_txn;
 mod receive;
 mod recover;
 mod row;
+mod side_files;
 mod verify;
 mod walk;
 
@@ -42,7 +46,8 @@ use self::pages::Age;
 use self::progress::DefragCounters;
 use self::read_txn::LmdbReadTxn;
 use self::receive::Reception;
-use super::{Backend, Incoming, Op, Prepare, ReadTxn, Room, Sizes, WriteBatch};
+use self::side_files::SideFolder;
+use super::{Backend, Incoming, Op, Prepare, ReadTxn, Room, SideFiles, Sizes, WriteBatch};
 use crate::Error;
 
 pub use self::options::LmdbOptions;
@@ -118,7 +123,7 @@ impl Lmdb {
     #[must_use]
     pub fn has_newer_format(directory: &Path) -> bool {
         let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-        { entries }.any(|entry| directory::has_newer_format(&entry.path()))
+        { entries }.any(|entry| format::is_newer(&entry.path()))
     }
 
     /// Returns the name of the file system of an existing directory, if a store there needs
@@ -276,6 +281,24 @@ impl Backend for Lmdb {
     fn install(&self, number: u64, prepare: &mut Prepare<'_>) -> Result<(), Error> {
         receive::install(self, number, prepare)
     }
+
+    fn allow_compressed(&self) -> Result<(), Error> {
+        // A defragmentation copies the format under this lock.
+        let _writer = self.writer.lock();
+        self.current().allow_compressed()
+    }
+
+    fn may_have_compressed(&self) -> bool {
+        self.current.read().allows_compressed()
+    }
+
+    fn is_cold(&self) -> bool {
+        self.current.read().is_cold()
+    }
+
+    fn side_files(&self) -> Option<Arc<dyn SideFiles>> {
+        Some(Arc::new(SideFolder::of(self.current.read().path())))
+    }
 }
 
 impl Writer {
@@ -299,6 +322,7 @@ impl Writer {
         for ops in batch.ops.chunk_by(are_sorted_deletes) {
             match ops {
                 [Op::Delete { bucket, .. }, _, ..] => {
+                    prune::read_ahead(generation, &txn, ops);
                     prune::delete_sorted(generation, &mut txn, *bucket, ops)?;
                 }
                 _ => {

@@ -3,6 +3,8 @@
 //! The state has one persistent map for each bucket. A commit changes a copy, which shares all
 //! unchanged nodes, and publishes it. So beginning a read transaction only copies a pointer.
 
+mod files;
+
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
@@ -12,10 +14,11 @@ use parking_lot::Mutex;
 use rpds::RedBlackTreeMapSync;
 
 use super::{
-    Backend, Bucket, Incoming, LengthVisitor, Op, Prepare, ReadTxn, Room, Row, RowsFrom, Sizes,
-    Visitor, WriteBatch, check_key,
+    Backend, Bucket, Incoming, LengthVisitor, Op, Prepare, ReadTxn, Room, Row, RowsFrom, SideFiles,
+    Sizes, Visitor, WriteBatch, check_key,
 };
 use crate::Error;
+use files::MemoryFiles;
 
 /// Bytes that are counted for a row in addition to its key and value, so that the sizes are like
 /// those of a file.
@@ -51,6 +54,8 @@ struct Inner {
     receiving: bool,
     /// Like the size of a file, this shrinks only by `defragment`.
     allocated_bytes: u64,
+    files: Arc<MemoryFiles>,
+    is_cold: bool,
 }
 
 /// Replaced as a whole. Never changes once a read transaction uses it.
@@ -75,6 +80,7 @@ impl Memory {
                 state: inner.state.clone(),
                 allocated_bytes: inner.allocated_bytes,
                 received: inner.received.clone(),
+                files: Arc::new(inner.files.copy()),
                 ..Inner::default()
             })),
         }
@@ -83,6 +89,11 @@ impl Memory {
     /// Sets how much space the simulated disk has.
     pub fn set_room(&self, room: Room) {
         self.inner.lock().room = room;
+    }
+
+    /// Sets whether the store claims that its reads wait for a disk.
+    pub fn set_cold(&self, is_cold: bool) {
+        self.inner.lock().is_cold = is_cold;
     }
 
     /// Makes the next commit or install fail, which poisons the store.
@@ -112,9 +123,19 @@ impl Backend for Memory {
     }
 
     fn read_txn(&self) -> Result<Box<dyn ReadTxn>, Error> {
+        let inner = self.inner.lock();
         Ok(Box::new(MemoryReadTxn {
-            state: Arc::clone(&self.inner.lock().state),
+            state: Arc::clone(&inner.state),
+            is_cold: inner.is_cold,
         }))
+    }
+
+    fn is_cold(&self) -> bool {
+        self.inner.lock().is_cold
+    }
+
+    fn side_files(&self) -> Option<Arc<dyn SideFiles>> {
+        Some(self.inner.lock().files.clone())
     }
 
     fn sizes(&self) -> Result<Sizes, Error> {
@@ -132,6 +153,7 @@ impl Backend for Memory {
     fn defragment(&self) -> Result<(), Error> {
         let mut inner = self.inner.lock();
         inner.allocated_bytes = inner.state.used_bytes;
+        inner.files = Arc::default();
         Ok(())
     }
 
@@ -173,10 +195,12 @@ impl Backend for Memory {
         inner.received.remove(&number);
         inner.state = Arc::clone(&state);
         inner.allocated_bytes = state.used_bytes;
+        inner.files = Arc::default();
         if broken == Some(BrokenCommit::Kept) {
             return Err(Error::backend("install state", "broken on request"));
         }
-        prepare(&MemoryReadTxn { state })?;
+        let is_cold = inner.is_cold;
+        prepare(&MemoryReadTxn { state, is_cold })?;
         inner.poisoned = false;
         Ok(())
     }
@@ -264,9 +288,14 @@ fn row_bytes(key: &[u8], value: &[u8]) -> u64 {
 
 struct MemoryReadTxn {
     state: Arc<State>,
+    is_cold: bool,
 }
 
 impl ReadTxn for MemoryReadTxn {
+    fn is_cold(&self) -> bool {
+        self.is_cold
+    }
+
     fn get(&self, bucket: Bucket, key: &[u8]) -> Result<Option<&[u8]>, Error> {
         Ok(self.state.bucket(bucket).get(key).map(Bytes::as_ref))
     }

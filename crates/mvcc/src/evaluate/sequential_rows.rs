@@ -27,26 +27,26 @@ impl<'a> SequentialRows<'a> {
         }
     }
 
-    /// [`ViewRows::get`].
+    /// [`ViewRows::stored`].
     pub(super) fn get(&mut self, revision: Revision) -> Result<&'a [u8], Error> {
         let Some(read_txn) = self
             .rows
             .read_txn
             .filter(|_| revision.main <= self.rows.flushed)
         else {
-            return self.rows.get(revision);
+            return self.rows.stored(revision);
         };
         let is_next = self.last.is_some_and(|last| follows(last, revision));
         self.last = Some(revision);
         if !is_next {
             self.behind = None;
-            return self.rows.get(revision);
+            return self.rows.stored(revision);
         }
         if let Some(row) = self.read_on(read_txn, revision)? {
             return Ok(row);
         }
         self.behind = None;
-        self.rows.get(revision)
+        self.rows.stored(revision)
     }
 
     /// Returns the row, if it directly follows the last one.

@@ -3,6 +3,7 @@
 
 use std::cmp::Ordering;
 
+use super::sort_value::SortValue;
 use crate::index::KeyRecord;
 use crate::query::{RangeQuery, SortOrder, SortTarget};
 
@@ -10,7 +11,7 @@ use crate::query::{RangeQuery, SortOrder, SortTarget};
 pub(super) struct Fetched<'a> {
     pub(super) key: &'a [u8],
     pub(super) record: KeyRecord,
-    pub(super) value: &'a [u8],
+    pub(super) value: SortValue<'a>,
 }
 
 /// Collects rows in key order, and keeps those that come first in the requested order.
@@ -83,7 +84,7 @@ fn compare(target: SortTarget, a: &Fetched<'_>, b: &Fetched<'_>) -> Ordering {
         SortTarget::Version => a.record.version.cmp(&b.record.version),
         SortTarget::Create => a.record.create.cmp(&b.record.create),
         SortTarget::Mod => a.record.main.cmp(&b.record.main),
-        SortTarget::Value => a.value.cmp(b.value),
+        SortTarget::Value => a.value.compare(&b.value),
     }
 }
 
@@ -116,7 +117,7 @@ mod tests {
                     top.offer(Fetched {
                         key,
                         record: record(revision(at)),
-                        value: &[],
+                        value: SortValue::NONE,
                     });
                     assert!(top.rows.len() < 2 * limit as usize + 64);
                 }

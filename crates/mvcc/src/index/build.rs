@@ -9,7 +9,7 @@ use super::branch::{Branch, Child};
 use super::leaf::Leaf;
 use super::packed_keys::PackedKeys;
 use super::run::{Cursor, Run};
-use super::{Index, KeyRecord, Node, separator};
+use super::{Index, KeyRecord, Node, RowFacts, separator};
 
 /// Keys in a new leaf and children of a new branch: they are nearly full, with some room to grow.
 const LEAF_KEYS: usize = super::leaf::LEAF_KEYS_MAX * 7 / 8;
@@ -48,7 +48,7 @@ impl Index {
 
     /// Returns the leaves for the keys in `[low, high)`.
     fn merge(&self, runs: &[Run], low: &[u8], high: Option<&[u8]>) -> Vec<BuiltNode> {
-        let mut leaves = LeafBuilder::default();
+        let mut leaves = IndexBuilder::default();
         let mut old = OldKeys::new(self, low);
         let mut news: Vec<Cursor<'_>> = runs.iter().map(|run| run.cursor(low)).collect();
         loop {
@@ -58,15 +58,16 @@ impl Index {
                 .min()
                 .filter(|key| high.is_none_or(|high| *key < high))
             else {
-                return leaves.finish();
+                return leaves.into_leaves();
             };
             leaves.begin(key);
             if old.key() == Some(key) {
-                old.records().for_each(|record| leaves.add(record));
+                let facts = old.facts();
+                old.records().for_each(|record| leaves.add(record, facts));
                 old.advance();
             }
             while let Some((record, new)) = oldest_of(key, &mut news) {
-                leaves.add(record);
+                leaves.add(record, new.facts());
                 new.advance();
             }
         }
@@ -129,6 +130,12 @@ impl<'i> OldKeys<'i> {
         leaf.flat_map(|leaf| leaf.records(self.place))
     }
 
+    fn facts(&self) -> RowFacts {
+        self.leaf
+            .map(|leaf| leaf.facts(self.place))
+            .unwrap_or_default()
+    }
+
     fn advance(&mut self) {
         self.place += 1;
         if self.leaf.is_some_and(|leaf| self.place == leaf.len()) {
@@ -145,9 +152,9 @@ struct BuiltNode {
     high: Vec<u8>,
 }
 
-/// Builds leaves from keys that are added in order.
+/// Builds an index from keys that are added in order.
 #[derive(Default)]
-struct LeafBuilder {
+pub(crate) struct IndexBuilder {
     finished: Vec<BuiltNode>,
     /// The current leaf, without its keys. These are in one buffer, with the places at which they
     /// end.
@@ -158,9 +165,9 @@ struct LeafBuilder {
     begun: bool,
 }
 
-impl LeafBuilder {
+impl IndexBuilder {
     /// Begins a key, which must be above all others.
-    fn begin(&mut self, key: &[u8]) {
+    pub(crate) fn begin(&mut self, key: &[u8]) {
         let is_long = self.keys.len() + key.len() > LEAF_BYTES && self.ends.len() >= 4;
         if self.ends.len() == LEAF_KEYS || is_long {
             self.close();
@@ -171,11 +178,11 @@ impl LeafBuilder {
     }
 
     /// Adds the next record of the last key.
-    fn add(&mut self, record: KeyRecord) {
+    pub(crate) fn add(&mut self, record: KeyRecord, facts: RowFacts) {
         if std::mem::take(&mut self.begun) {
-            self.leaf.push_key(record, LEAF_KEYS);
+            self.leaf.push_key(record, facts, LEAF_KEYS);
         } else {
-            self.leaf.push(self.ends.len() - 1, record);
+            self.leaf.push(self.ends.len() - 1, record, facts);
         }
     }
 
@@ -196,7 +203,13 @@ impl LeafBuilder {
         self.ends.clear();
     }
 
-    fn finish(mut self) -> Vec<BuiltNode> {
+    pub(crate) fn finish(self) -> Index {
+        Index {
+            root: grow(self.into_leaves()),
+        }
+    }
+
+    fn into_leaves(mut self) -> Vec<BuiltNode> {
         if !self.ends.is_empty() {
             self.close();
         }

@@ -17,6 +17,8 @@ pub(crate) struct KeyHistory {
     chunks: Vec<Chunk>,
     /// The newest records, at most [`TAIL_MAX`].
     tail: Vec<KeyRecord>,
+    /// Length of the rows of all records.
+    bytes: u64,
 }
 
 /// Length at which the tail becomes a chunk.
@@ -43,6 +45,11 @@ impl KeyHistory {
         }
         super::reserve(&mut self.tail, 1, 2);
         self.tail.push(record);
+        self.bytes += u64::from(record.bytes);
+    }
+
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes
     }
 
     fn close_tail(&mut self) {
@@ -116,6 +123,8 @@ impl KeyHistory {
 
     /// Drops the `count` oldest records.
     pub(crate) fn forget(&mut self, mut count: usize) {
+        let dropped = self.iter().take(count).map(|old| u64::from(old.bytes));
+        self.bytes -= dropped.sum::<u64>();
         let whole = self.chunks.iter().take_while(|chunk| {
             let fits = chunk.live().len() <= count;
             count -= if fits { chunk.live().len() } else { 0 };

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use super::history::KeyHistory;
 use super::older::OlderRecords;
 use super::packed_keys::PackedKeys;
-use super::record::KeyRecord;
-use super::{IndexWrite, SubtreeTotals, reserve};
+use super::record::{KeyRecord, RowFacts};
+use super::sparse::Sparse;
+use super::{SubtreeTotals, reserve};
 use crate::RecordKey;
 
 /// A leaf with more keys is split.
@@ -22,14 +23,25 @@ pub(crate) struct Leaf {
     pub(crate) keys: PackedKeys,
     entries: Vec<KeyEntry>,
     older: OlderRecords,
+    /// None is empty.
+    histories: Sparse<Arc<KeyHistory>>,
+    /// The leases of the newest records.
+    leases: Sparse<i64>,
 }
 
-/// The data of a key, except for its older records: 40 bytes.
-#[derive(Debug, Clone)]
+/// The newest record of a key: 40 bytes.
+#[derive(Debug, Clone, Copy)]
 struct KeyEntry {
     newest: KeyRecord,
-    /// Never empty.
-    history: Option<Arc<KeyHistory>>,
+    checksum: u32,
+}
+
+impl KeyEntry {
+    /// Spreads the checksum over 64 bits, so that two differences hardly ever cancel out.
+    fn digest(&self) -> u64 {
+        let product = (u64::from(self.checksum) + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        (product ^ product >> 32).wrapping_mul(0xd6e8_feb8_6659_fd93)
+    }
 }
 
 impl Leaf {
@@ -47,7 +59,7 @@ impl Leaf {
         let record = if entry.newest.main <= at {
             entry.newest
         } else {
-            let in_history = || entry.history.as_ref()?.at(at).copied();
+            let in_history = || self.histories.get(place)?.at(at).copied();
             self.older.at(place, at).or_else(in_history)?
         };
         (!record.is_tombstone()).then_some(record)
@@ -55,21 +67,40 @@ impl Leaf {
 
     /// Returns all records of a key, oldest first.
     pub(crate) fn records(&self, place: usize) -> impl Iterator<Item = KeyRecord> {
-        let entry = &self.entries[place];
-        let history = entry
-            .history
-            .iter()
-            .flat_map(|history| history.iter().copied());
-        history.chain(self.older.of(place)).chain([entry.newest])
+        let history = self.histories.get(place).into_iter();
+        let history = history.flat_map(|history| history.iter().copied());
+        history
+            .chain(self.older.of(place))
+            .chain([*self.newest(place)])
     }
 
-    fn entry_totals(&self, place: usize) -> SubtreeTotals {
+    /// Returns the facts of the row of a key's newest record.
+    pub(crate) fn facts(&self, place: usize) -> RowFacts {
+        RowFacts {
+            checksum: self.entries[place].checksum,
+            lease: self.leases.get(place).copied().unwrap_or(0),
+        }
+    }
+
+    /// Returns the keys that are attached to a lease, with it.
+    pub(crate) fn attached(&self) -> impl Iterator<Item = (&[u8], i64)> {
+        let leases = self.leases.iter();
+        leases.map(|(place, lease)| (self.keys.get(place), *lease))
+    }
+
+    pub(crate) fn entry_totals(&self, place: usize) -> SubtreeTotals {
         let entry = &self.entries[place];
-        let dead = entry.newest.is_tombstone();
-        let stale = dead || entry.history.is_some() || self.older.count(place) > 0;
+        let (history, older) = (self.histories.get(place), self.older.of(place));
+        let live = u64::from(!entry.newest.is_tombstone());
+        let stale = live == 0 || history.is_some() || older.len() > 0;
+        let newest_bytes = u64::from(entry.newest.bytes);
+        let older_bytes: u64 = older.map(|record| u64::from(record.bytes)).sum();
         SubtreeTotals {
-            live: u64::from(!dead),
+            live,
             stale: u64::from(stale),
+            live_bytes: live * newest_bytes,
+            bytes: newest_bytes + older_bytes + history.map_or(0, |history| history.bytes()),
+            digest: live * entry.digest(),
         }
     }
 
@@ -82,29 +113,30 @@ impl Leaf {
     pub(crate) fn write(
         leaf: &mut Arc<Leaf>,
         key: &[u8],
-        write: IndexWrite,
+        make: impl FnOnce(Option<&KeyRecord>) -> (KeyRecord, RowFacts),
     ) -> (KeyRecord, SubtreeTotals, SubtreeTotals) {
         match leaf.keys.search(key) {
             Ok(place) => {
                 let before = leaf.entry_totals(place);
-                let record = write.record(Some(leaf.newest(place)));
+                let (record, facts) = make(Some(leaf.newest(place)));
                 let leaf = Leaf::own(leaf, 0);
-                leaf.push(place, record);
+                leaf.push(place, record, facts);
                 (record, before, leaf.entry_totals(place))
             }
             Err(place) => {
-                let record = write.record(None);
+                let (record, facts) = make(None);
                 let leaf = Leaf::own(leaf, 1);
                 leaf.keys = leaf.keys.inserted(place, key);
                 reserve(&mut leaf.entries, 1, 4);
-                leaf.entries.insert(
-                    place,
-                    KeyEntry {
-                        newest: record,
-                        history: None,
-                    },
-                );
+                let entry = KeyEntry {
+                    newest: record,
+                    checksum: facts.checksum,
+                };
+                leaf.entries.insert(place, entry);
                 leaf.older.insert_key(place);
+                leaf.histories.insert_key(place);
+                leaf.leases.insert_key(place);
+                leaf.set_lease(place, facts.lease);
                 (record, SubtreeTotals::default(), leaf.entry_totals(place))
             }
         }
@@ -112,14 +144,22 @@ impl Leaf {
 
     /// Adds a key above all others, with its first record. [`Leaf::finish`] adds the bytes of all
     /// keys later. `keys_max` is the number of keys that may be added.
-    pub(crate) fn push_key(&mut self, record: KeyRecord, keys_max: usize) {
+    pub(crate) fn push_key(&mut self, record: KeyRecord, facts: RowFacts, keys_max: usize) {
         if self.entries.is_empty() {
             self.entries.reserve_exact(keys_max);
         }
         self.entries.push(KeyEntry {
             newest: record,
-            history: None,
+            checksum: facts.checksum,
         });
+        self.set_lease(self.len() - 1, facts.lease);
+    }
+
+    fn set_lease(&mut self, place: usize, lease: i64) {
+        match lease {
+            0 => self.leases.unset(place),
+            _ => *self.leases.entry(place) = lease,
+        }
     }
 
     /// Finishes a leaf whose keys were added by [`Leaf::push_key`].
@@ -128,15 +168,17 @@ impl Leaf {
         self.keys = keys;
         self.entries.shrink_to_fit();
         self.older.shrink();
+        self.leases.shrink();
     }
 
     /// Adds a record to a key, newer than all of its others.
-    pub(crate) fn push(&mut self, place: usize, record: KeyRecord) {
+    pub(crate) fn push(&mut self, place: usize, record: KeyRecord, facts: RowFacts) {
         let entry = &mut self.entries[place];
         let before = std::mem::replace(&mut entry.newest, record);
+        entry.checksum = facts.checksum;
+        self.set_lease(place, facts.lease);
         if let Some(records) = self.older.push(place, before) {
-            let history = entry.history.get_or_insert_default();
-            let history = Arc::make_mut(history);
+            let history = Arc::make_mut(self.histories.entry(place));
             records.into_iter().for_each(|record| history.push(record));
         }
     }
@@ -152,6 +194,8 @@ impl Leaf {
                 keys,
                 entries,
                 older,
+                histories: leaf.histories.clone(),
+                leases: leaf.leases.clone(),
             });
         }
         Arc::get_mut(leaf).expect("the leaf was just made, or is not shared")
@@ -171,6 +215,8 @@ impl Leaf {
             keys: right,
             entries,
             older: self.older.split_off(at),
+            histories: self.histories.split_off(at),
+            leases: self.leases.split_off(at),
         }
     }
 
@@ -186,6 +232,8 @@ impl Leaf {
             keys: self.keys.joined(None, &right.keys),
             entries: [self.entries.as_slice(), &right.entries].concat(),
             older: self.older.joined(self.len(), &right.older),
+            histories: self.histories.joined(self.len(), &right.histories),
+            leases: self.leases.joined(self.len(), &right.leases),
         }
     }
 
@@ -224,7 +272,7 @@ impl Leaf {
             return 0;
         }
         let compacted = compacted + i64::from(is_tombstone_dropped());
-        let history = self.entries[place].history.as_deref();
+        let history = self.histories.get(place).map(Arc::as_ref);
         let in_history = history.map_or(0, |history| history.count_below(compacted));
         let later = || self.older.of(place).chain([*self.newest(place)]);
         let below = in_history + later().take_while(|record| record.main < compacted).count();
@@ -248,16 +296,12 @@ impl Leaf {
 
     /// Drops the `count` oldest records of a key. Returns whether this has removed the key.
     fn forget(&mut self, place: usize, count: usize) -> bool {
-        let entry = &mut self.entries[place];
-        let in_history = entry.history.as_ref().map_or(0, |history| history.len());
+        let in_history = self.histories.get(place).map_or(0, |history| history.len());
         let from_history = count.min(in_history);
-        if from_history > 0 {
-            match &mut entry.history {
-                Some(history) if from_history < in_history => {
-                    Arc::make_mut(history).forget(from_history);
-                }
-                history => *history = None,
-            }
+        if from_history == in_history {
+            self.histories.unset(place);
+        } else if from_history > 0 {
+            Arc::make_mut(self.histories.entry(place)).forget(from_history);
         }
         let in_older = self.older.count(place);
         let from_older = (count - from_history).min(in_older);
@@ -267,19 +311,20 @@ impl Leaf {
             self.keys = self.keys.removed(place);
             self.entries.remove(place);
             self.older.remove_key(place);
+            self.histories.remove_key(place);
+            self.leases.remove_key(place);
         }
         removed
     }
 
     pub(crate) fn memory(&self) -> usize {
-        let histories = self
-            .entries
-            .iter()
-            .filter_map(|entry| entry.history.as_ref());
+        let histories = self.histories.iter().map(|(_, history)| history);
         size_of::<Self>()
             + self.keys.memory()
             + self.entries.capacity() * size_of::<KeyEntry>()
             + self.older.memory()
+            + self.histories.memory()
+            + self.leases.memory()
             + histories.map(|history| history.memory()).sum::<usize>()
     }
 }

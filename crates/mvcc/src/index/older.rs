@@ -19,48 +19,11 @@ pub(crate) struct OlderRecords {
     list: Vec<Older>,
 }
 
-/// A [`KeyRecord`] and the place of its key in the leaf, in 32 bytes.
+/// A record and the place of its key in the leaf.
 #[derive(Debug, Clone, Copy)]
 struct Older {
-    main: i64,
-    create: i64,
-    version: i64,
-    sub: u32,
+    record: KeyRecord,
     place: u32,
-}
-
-impl Older {
-    fn new(place: usize, record: KeyRecord) -> Self {
-        let KeyRecord {
-            main,
-            create,
-            version,
-            sub,
-        } = record;
-        Self {
-            main,
-            create,
-            version,
-            sub,
-            place: place as u32,
-        }
-    }
-
-    fn record(&self) -> KeyRecord {
-        let Self {
-            main,
-            create,
-            version,
-            sub,
-            place: _,
-        } = *self;
-        KeyRecord {
-            main,
-            create,
-            version,
-            sub,
-        }
-    }
 }
 
 impl OlderRecords {
@@ -79,7 +42,7 @@ impl OlderRecords {
         &self,
         place: usize,
     ) -> impl ExactSizeIterator<Item = KeyRecord> + DoubleEndedIterator {
-        self.list[self.run(place)].iter().map(Older::record)
+        self.list[self.run(place)].iter().map(|older| older.record)
     }
 
     pub(crate) fn count(&self, place: usize) -> usize {
@@ -100,12 +63,13 @@ impl OlderRecords {
             let records = self
                 .list
                 .drain(run)
-                .map(|older| older.record())
+                .map(|older| older.record)
                 .chain([record]);
             return Some(records.collect());
         }
         super::reserve(&mut self.list, 1, 4);
-        self.list.insert(run.end, Older::new(place, record));
+        let place = place as u32;
+        self.list.insert(run.end, Older { record, place });
         None
     }
 

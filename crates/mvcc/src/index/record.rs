@@ -1,5 +1,6 @@
 //! One change of a key, as the index stores it.
 
+use crate::row::{put_varint, read_varint};
 use crate::{RecordKey, Revision};
 
 /// One change of a key, without its value.
@@ -11,6 +12,17 @@ pub(crate) struct KeyRecord {
     /// Number of puts since then; 0 for a tombstone.
     pub(crate) version: i64,
     pub(crate) sub: u32,
+    /// Length of the row, uncompressed.
+    pub(crate) bytes: u32,
+}
+
+/// What the index knows of the row of a key's newest record, so that it need not be read.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct RowFacts {
+    /// CRC-32C of the row, uncompressed.
+    pub(crate) checksum: u32,
+    /// 0 for none.
+    pub(crate) lease: i64,
 }
 
 impl KeyRecord {
@@ -23,12 +35,14 @@ impl KeyRecord {
                 sub,
                 create: alive.create,
                 version: alive.version + 1,
+                bytes: 0,
             },
             None => Self {
                 main,
                 sub,
                 create: main,
                 version: 1,
+                bytes: 0,
             },
         }
     }
@@ -39,7 +53,39 @@ impl KeyRecord {
             sub: revision.sub,
             create: 0,
             version: 0,
+            bytes: 0,
         }
+    }
+
+    /// Adds the length of the row.
+    pub(crate) fn of_length(self, bytes: usize) -> Self {
+        let bytes = u32::try_from(bytes).expect("a row is far below 4 GiB");
+        Self { bytes, ..self }
+    }
+
+    /// Appends five varints. Checkpoints contain them, so they must never change.
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        let age = self.main.wrapping_sub(self.create);
+        for number in [
+            self.main,
+            age,
+            self.version,
+            self.sub.into(),
+            self.bytes.into(),
+        ] {
+            put_varint(out, number.cast_unsigned());
+        }
+    }
+
+    pub(crate) fn decode(rest: &mut &[u8]) -> Option<Self> {
+        let main = read_varint(rest)?.cast_signed();
+        Some(Self {
+            main,
+            create: main.wrapping_sub(read_varint(rest)?.cast_signed()),
+            version: read_varint(rest)?.cast_signed(),
+            sub: read_varint(rest)?.try_into().ok()?,
+            bytes: read_varint(rest)?.try_into().ok()?,
+        })
     }
 
     pub(crate) fn is_tombstone(&self) -> bool {

@@ -1,10 +1,10 @@
 //! Records in the order in which they were made, on their way into the order of their keys.
 //!
 //! One buffer holds all, so that sorting allocates nothing and a record is found with one look into
-//! memory:
+//! memory. Numbers are varints:
 //!
 //! ```text
-//! varints: main, main - create, version, sub, length of the key  |  the key
+//! length of the key  |  the key  |  main, main - create, version, sub, bytes, checksum, lease
 //! ```
 //!
 //! Sorted are numbers of 16 bytes: eight bytes of the key, how many more there are, and the place
@@ -12,8 +12,8 @@
 
 use std::ops::Range;
 
-use super::KeyRecord;
 use super::packed_keys::common;
+use super::{KeyRecord, RowFacts};
 use crate::row::{put_varint, read_varint};
 
 /// Records of many keys.
@@ -37,21 +37,14 @@ impl Run {
     pub(crate) const BYTES_MAX: usize = 1 << 30;
 
     /// Adds a record that is newer than all of its key.
-    pub(crate) fn add(&mut self, key: &[u8], record: KeyRecord) {
+    pub(crate) fn add(&mut self, key: &[u8], record: KeyRecord, facts: RowFacts) {
         let place = u32::try_from(self.bytes.len()).expect("the owner heeds BYTES_MAX");
         self.places.push(u128::from(place));
-        let KeyRecord {
-            main,
-            create,
-            version,
-            sub,
-        } = record;
-        for number in [main, main.wrapping_sub(create), version] {
-            put_varint(&mut self.bytes, number.cast_unsigned());
-        }
-        put_varint(&mut self.bytes, u64::from(sub));
         put_varint(&mut self.bytes, key.len() as u64);
         self.bytes.extend_from_slice(key);
+        record.encode(&mut self.bytes);
+        put_varint(&mut self.bytes, u64::from(facts.checksum));
+        put_varint(&mut self.bytes, facts.lease.cast_unsigned());
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -105,21 +98,24 @@ impl Run {
     }
 
     fn key(&self, place: u128) -> &[u8] {
-        self.item(place).0
+        self.split(place).0
     }
 
-    fn item(&self, place: u128) -> (&[u8], KeyRecord) {
+    /// The key, and the bytes after it.
+    fn split(&self, place: u128) -> (&[u8], &[u8]) {
         let mut rest = &self.bytes[place as u32 as usize..];
-        let mut number = || read_varint(&mut rest).expect("written by add");
-        let main = number().cast_signed();
-        let record = KeyRecord {
-            main,
-            create: main.wrapping_sub(number().cast_signed()),
-            version: number().cast_signed(),
-            sub: number() as u32,
+        let len = read_varint(&mut rest).expect("written by add");
+        rest.split_at(len as usize)
+    }
+
+    fn item(&self, place: u128) -> Option<(&[u8], KeyRecord, RowFacts)> {
+        let (key, mut rest) = self.split(place);
+        let record = KeyRecord::decode(&mut rest)?;
+        let facts = RowFacts {
+            checksum: read_varint(&mut rest)? as u32,
+            lease: read_varint(&mut rest)?.cast_signed(),
         };
-        let len = number() as usize;
-        (&rest[..len], record)
+        Some((key, record, facts))
     }
 
     /// The records in the order of [`Run::sort`], from the first whose key is not below `low`.
@@ -158,12 +154,16 @@ fn unsorted(group: &[u128], start: usize) -> impl Iterator<Item = Range<usize>> 
 pub(crate) struct Cursor<'r> {
     run: &'r Run,
     next: usize,
-    item: Option<(&'r [u8], KeyRecord)>,
+    item: Option<(&'r [u8], KeyRecord, RowFacts)>,
 }
 
 impl<'r> Cursor<'r> {
     pub(crate) fn item(&self) -> Option<(&'r [u8], KeyRecord)> {
-        self.item
+        self.item.map(|(key, record, _)| (key, record))
+    }
+
+    pub(crate) fn facts(&self) -> RowFacts {
+        self.item.map(|(.., facts)| facts).unwrap_or_default()
     }
 
     pub(crate) fn advance(&mut self) {
@@ -173,7 +173,8 @@ impl<'r> Cursor<'r> {
         if let Some(place) = run.places.get(self.next + AHEAD) {
             std::hint::black_box(run.bytes[*place as u32 as usize]);
         }
-        self.item = run.places.get(self.next).map(|place| run.item(*place));
+        let item = |place: &u128| run.item(*place).expect("written by add");
+        self.item = run.places.get(self.next).map(item);
         self.next += 1;
     }
 }
@@ -193,8 +194,9 @@ mod tests {
                 create: 1,
                 version: main,
                 sub: 3,
+                bytes: 9,
             };
-            run.add(key, record);
+            run.add(key, record, RowFacts::default());
         }
         run.sort();
         let mut cursor = run.cursor(b"");
@@ -252,9 +254,12 @@ mod tests {
                 create: i64::MIN,
                 version: -1,
                 sub: 0,
+                bytes: u32::MAX,
             },
         ];
-        records.iter().for_each(|record| run.add(b"", *record));
+        records
+            .iter()
+            .for_each(|record| run.add(b"", *record, RowFacts::default()));
         let mut cursor = run.cursor(b"");
         for record in records {
             assert_eq!(cursor.item(), Some((&b""[..], record)));

@@ -116,7 +116,7 @@ impl Run {
             };
             let expected = write.record(records.last());
             records.push(expected);
-            assert_eq!(self.index.write(&key, write), expected);
+            assert_eq!(self.index.write_empty(&key, write), expected);
         }
         self.model.retain(|_, records| !records.is_empty());
     }
@@ -211,31 +211,19 @@ fn agrees_with_a_map_and_old_clones_never_change() {
 fn everything_deleted_and_compacted_leaves_an_empty_tree() {
     let mut index = Index::default();
     for main in 0..5000 {
-        index.write(
+        index.write_empty(
             &i64::to_be_bytes(main),
             IndexWrite::Put(Revision { main, sub: 0 }),
         );
     }
-    assert_eq!(
-        index.totals(),
-        SubtreeTotals {
-            live: 5000,
-            stale: 0
-        }
-    );
+    assert_eq!((index.totals().live, index.totals().stale), (5000, 0));
     for main in 5000..10_000 {
-        index.write(
+        index.write_empty(
             &i64::to_be_bytes(main - 5000),
             IndexWrite::Delete(Revision { main, sub: 0 }),
         );
     }
-    assert_eq!(
-        index.totals(),
-        SubtreeTotals {
-            live: 0,
-            stale: 5000
-        }
-    );
+    assert_eq!((index.totals().live, index.totals().stale), (0, 5000));
     let mut dropped = Vec::new();
     let mut from = Some(Vec::new());
     while let Some(key) = from {
@@ -252,7 +240,7 @@ fn a_key_written_once_takes_about_fifty_bytes_and_itself() {
     let mut rng = SmallRng::seed_from_u64(1);
     for main in 0..50_000 {
         let key = format!("/registry/pods/{:010}", rng.random::<u32>());
-        index.write(key.as_bytes(), IndexWrite::Put(Revision { main, sub: 0 }));
+        index.write_empty(key.as_bytes(), IndexWrite::Put(Revision { main, sub: 0 }));
     }
     let per_key = index.memory() / 50_000;
     assert!(
@@ -288,7 +276,9 @@ fn a_merged_index_is_the_one_that_was_written() {
             }
             let sorted = runs.map(|items| {
                 let mut run = super::run::Run::default();
-                items.iter().for_each(|(record, key)| run.add(key, *record));
+                items
+                    .iter()
+                    .for_each(|(record, key)| run.add(key, *record, RowFacts::default()));
                 run.sort();
                 run
             });
@@ -306,5 +296,11 @@ fn a_merged_index_is_the_one_that_was_written() {
         (0..100).for_each(|_| run.write());
         run.trim();
         check_structure(&run.index.root, None, None);
+    }
+}
+
+impl Index {
+    fn write_empty(&mut self, key: &[u8], write: IndexWrite) -> KeyRecord {
+        self.write(key, |newest| (write.record(newest), RowFacts::default()))
     }
 }

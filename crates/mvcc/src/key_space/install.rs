@@ -66,7 +66,10 @@ impl KeySpace {
         visit: &mut dyn FnMut(Attachment<'_>),
     ) -> Result<Incoming, Error> {
         let marks = Marks::read(read_txn)?;
-        let loaded = load::load(read_txn, None, visit)?;
+        let loaded = load::load(read_txn, None)?;
+        loaded
+            .index
+            .attached(|key, lease| visit(Attachment { key, lease }));
         let compacted = marks.scheduled.max(marks.finished);
         let revision = loaded.newest.max(compacted).max(1);
         let is_ahead = marks.applied.index == applied_index
@@ -114,6 +117,9 @@ impl KeySpace {
         finished.store(marks.finished, Ordering::Release);
         let flushed_index = &shared.flushed_index;
         flushed_index.store(marks.applied.index, Ordering::Release);
+        shared
+            .flushed_view
+            .store(self.view_number, Ordering::Release);
         shared.forget_hashes();
         // Makes readers begin new read transactions, because theirs belong to the old state.
         shared.commits.fetch_add(1, Ordering::Release);

@@ -1,4 +1,4 @@
-//! Rebuilds the index at start, from the rows in revision order.
+//! Rebuilds the index from the rows in revision order, if there is no checkpoint of it.
 //!
 //! Several threads take turns in reading short spans of revisions, each into a run of its own; the
 //! runs are sorted by key and merged into the index. This goes in rounds, so that the runs that
@@ -13,9 +13,10 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::backend::{Bucket, ReadTxn};
-use crate::index::{ALONE_MAX, Index, KeyRecord, Run, join};
+use crate::index::{ALONE_MAX, Index, KeyRecord, RowFacts, Run, join};
 use crate::revision::encode_revision;
 use crate::row::KeyValue;
+use crate::stored_row::StoredRow;
 use crate::{Error, RecordKey, Revision};
 
 /// A key that is attached to a lease, as the start finds it.
@@ -43,17 +44,13 @@ const THREADS_MAX: usize = 4;
 /// Another read transaction of the same state, for another thread.
 pub(super) type Again<'b> = dyn Fn() -> Result<Box<dyn ReadTxn>, Error> + Sync + 'b;
 
-/// Reads all rows; `visit` is called with attached keys in the order of their revisions.
+/// Reads all rows.
 ///
 /// With `again`, other threads help if there are many rows.
 ///
 /// Rows that an unfinished compaction supersedes come in too: the compaction is resumed and finds
 /// them again.
-pub(super) fn load(
-    read_txn: &dyn ReadTxn,
-    again: Option<&Again<'_>>,
-    visit: &mut dyn FnMut(Attachment<'_>),
-) -> Result<Loaded, Error> {
+pub(super) fn load(read_txn: &dyn ReadTxn, again: Option<&Again<'_>>) -> Result<Loaded, Error> {
     let Some(spans) = Spans::of(read_txn)? else {
         return Ok(Loaded::default());
     };
@@ -63,30 +60,13 @@ pub(super) fn load(
         None => 1,
     };
     let mut index = Index::default();
-    let mut attached = Vec::new();
     while !spans.all_taken() {
         let keys = index.totals().live as usize;
         let records_max = ROUND_RECORDS_MIN.max(keys / threads);
         let helpers = again.map(|again| (again, threads.min(THREADS_MAX) - 1));
         let parts = round(read_txn, helpers, &spans, records_max)?;
-        let mut runs = Vec::with_capacity(parts.len());
-        for part in parts {
-            runs.push(part.run);
-            attached.extend(part.attached);
-        }
+        let runs: Vec<Run> = parts.into_iter().map(|part| part.run).collect();
         index = index.merged(&runs);
-    }
-    attached.sort_unstable_by_key(|attached| attached.revision);
-    for Attached {
-        key,
-        lease,
-        revision,
-    } in &attached
-    {
-        let newest = index.get(key, i64::MAX);
-        if newest.is_some_and(|newest| newest.revision() == *revision) {
-            visit(Attachment { key, lease: *lease });
-        }
     }
     let newest = spans.last;
     Ok(Loaded { index, newest })
@@ -201,14 +181,6 @@ impl Spans {
 #[derive(Default)]
 struct Part {
     run: Run,
-    /// Rows with a lease, superseded or not.
-    attached: Vec<Attached>,
-}
-
-struct Attached {
-    revision: Revision,
-    key: Box<[u8]>,
-    lease: i64,
 }
 
 /// Why the rows could not be read, and where.
@@ -260,25 +232,35 @@ impl Part {
     }
 
     fn add(&mut self, key: &[u8], row: &[u8]) -> Result<(), Error> {
-        let corrupt = |reason| Error::Corrupt {
-            bucket: Bucket::Key.name(),
-            key: key.to_vec(),
-            reason,
-        };
-        let record_key = RecordKey::decode(key)?;
-        let row = KeyValue::decode(row).ok_or_else(|| corrupt("row is not a key-value"))?;
-        let record = record(record_key, &row)
-            .ok_or_else(|| corrupt("row does not belong to its revision"))?;
-        self.run.add(row.key, record);
-        if row.lease != 0 && !record_key.tombstone {
-            self.attached.push(Attached {
-                revision: record_key.revision,
-                key: row.key.into(),
-                lease: row.lease,
-            });
-        }
+        let (key, record, facts) = index_entry(key, row)?;
+        self.run.add(key, record, facts);
         Ok(())
     }
+}
+
+/// Returns what the index keeps of a stored row.
+pub(super) fn index_entry<'r>(
+    key: &[u8],
+    row: &'r [u8],
+) -> Result<(&'r [u8], KeyRecord, RowFacts), Error> {
+    let corrupt = |reason| Error::Corrupt {
+        bucket: Bucket::Key.name(),
+        key: key.to_vec(),
+        reason,
+    };
+    let record_key = RecordKey::decode(key)?;
+    let row = StoredRow::decode(row).map_err(corrupt)?;
+    let record = record(record_key, &row.head)
+        .ok_or_else(|| corrupt("row does not belong to its revision"))?;
+    let facts = RowFacts {
+        checksum: row.checksum(),
+        lease: if record_key.tombstone {
+            0
+        } else {
+            row.head.lease
+        },
+    };
+    Ok((row.head.key, record.of_length(row.plain_len()), facts))
 }
 
 /// The index record of a row; `None` if the row contradicts its key.
@@ -299,5 +281,6 @@ fn record(key: RecordKey, row: &KeyValue<'_>) -> Option<KeyRecord> {
         sub,
         create: row.create_revision,
         version: row.version,
+        bytes: 0,
     })
 }

@@ -3,10 +3,11 @@
 use std::ops::ControlFlow;
 
 use crate::backend::{Bucket, ReadTxn};
+use crate::evaluate::{corrupt, plain};
 use crate::hash_kv::{HashKv, Span};
 use crate::meta;
 use crate::revision::encode_revision;
-use crate::row::KeyValue;
+use crate::stored_row::StoredRow;
 use crate::{Error, Reader, RecordKey, Revision, View};
 
 /// Number of rows that are read with one read transaction.
@@ -74,9 +75,8 @@ impl<'v> Rule<'v> {
         if record.tombstone {
             return Ok(false);
         }
-        let row = KeyValue::decode(row)
-            .ok_or_else(|| crate::evaluate::corrupt(record.revision, "row is not a key-value"))?;
-        let seen = self.view.index.get(row.key, self.seen_at);
+        let row = StoredRow::decode(row).map_err(|reason| corrupt(record.revision, reason))?;
+        let seen = self.view.index.get(row.head.key, self.seen_at);
         Ok(seen.is_some_and(|seen| seen.revision() == record.revision))
     }
 }
@@ -265,7 +265,7 @@ fn add_row(
 ) -> Result<(), Error> {
     if rule.counts(record, row)? {
         digest.add(key);
-        digest.add(row);
+        digest.add(plain(record.revision, row, &mut Vec::new())?);
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use crate::backend::{Bucket, ReadTxn};
-use crate::evaluate::corrupt;
+use crate::evaluate::{corrupt, plain};
 use crate::revision::encode_revision;
 use crate::row::KeyValue;
 use crate::{Error, Reader, RecordKey, Revision, View};
@@ -130,8 +130,10 @@ fn stored(
     let bound = |main| encode_revision(Revision { main, sub: 0 });
     let mut next = None;
     let mut result = Ok(());
-    let mut row = |key: &[u8], encoded: &[u8]| {
+    let mut buffer = Vec::new();
+    let mut row = |key: &[u8], stored: &[u8]| {
         let key = RecordKey::decode(key)?;
+        let encoded = plain(key.revision, stored, &mut buffer)?;
         if budget.take(key.revision.main, encoded.len()) {
             visit(change_ref(key, encoded)?);
         } else {

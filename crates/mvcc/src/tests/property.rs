@@ -10,8 +10,9 @@ use rand::{Rng, SeedableRng};
 use super::model::{Answer, Model, ModelChange, Refusal};
 use crate::backend::{Backend, BrokenCommit, Memory};
 use crate::{
-    Bucket, ChangeKind, CompactionHasher, EntryId, Error, Flusher, KeyRange, KeySpace,
-    KeySpaceOptions, RangeQuery, Reader, Revision, SortOrder, SortTarget, View, WriteTxn,
+    Bucket, ChangeKind, CheckpointSpacing, Checkpointer, CompactionHasher, EntryId, Error, Flusher,
+    KeyRange, KeySpace, KeySpaceOptions, RangeQuery, Reader, Revision, SortOrder, SortTarget, View,
+    WriteTxn,
 };
 
 struct World {
@@ -27,6 +28,9 @@ struct World {
     /// undone by a crash.
     compactions: Vec<(i64, i64)>,
     hashes_made: usize,
+    checkpointer: Checkpointer,
+    /// Starts that have used checkpoints.
+    resumed: usize,
     model: Model,
     applied: u64,
     /// Each published state: its view, if it was published since the last restart, and its
@@ -53,8 +57,16 @@ const OPTIONS: KeySpaceOptions = KeySpaceOptions {
 };
 
 fn open(backend: &Arc<dyn Backend>) -> (KeySpace, Flusher) {
-    KeySpace::open(backend.clone(), OPTIONS, &mut |_| {}).unwrap()
+    let opened = KeySpace::open(backend.clone(), OPTIONS, &mut |_| {}).unwrap();
+    opened.0.has_resumed().unwrap();
+    opened.0.views().set_compression(true);
+    opened
 }
+
+const SPACING: CheckpointSpacing = CheckpointSpacing {
+    bytes: 300,
+    revisions: 3,
+};
 
 fn random_key(rng: &mut SmallRng) -> Vec<u8> {
     let keys: [&[u8]; 14] = [
@@ -139,6 +151,8 @@ impl World {
         let reader = space.views().reader();
         let hasher = space.views().compaction_hasher();
         let mut world = Self {
+            checkpointer: space.views().checkpointer(SPACING),
+            resumed: 0,
             rng: SmallRng::seed_from_u64(seed),
             backend,
             memory,
@@ -198,6 +212,12 @@ impl World {
             97 => self.hasher.pause(Duration::ZERO),
             _ => self.reader.idle(),
         }
+        if self.rng.random() {
+            self.checkpointer.step().unwrap();
+        }
+        if let Some(memory) = &self.memory {
+            memory.set_cold(self.rng.random());
+        }
         for _ in 0..3 {
             self.check_range();
         }
@@ -231,7 +251,8 @@ impl World {
             let (key, other) = (random_key(&mut self.rng), random_key(&mut self.rng));
             match self.rng.random_range(0..6) {
                 0..3 => {
-                    let value = vec![b'v'; self.rng.random_range(0..40)];
+                    let compressed = 600 * usize::from(self.rng.random_ratio(1, 4));
+                    let value = vec![b'v'; compressed + self.rng.random_range(0..40)];
                     let lease = if self.rng.random() {
                         0
                     } else {
@@ -339,6 +360,8 @@ impl World {
     fn reset_model(&mut self) {
         self.reader = self.space.views().reader();
         self.hasher = self.space.views().compaction_hasher();
+        self.checkpointer = self.space.views().checkpointer(SPACING);
+        self.resumed += usize::from(self.space.has_resumed().unwrap());
         let applied = self.space.applied().index;
         let mark = self
             .published
@@ -356,6 +379,35 @@ impl World {
         self.published.iter_mut().for_each(|(view, _)| *view = None);
         self.mark();
         self.check_small_rows();
+        self.check_index();
+    }
+
+    /// Compares the index with the model, and with one that is built from the rows alone.
+    fn check_index(&mut self) {
+        let (view, state) = (self.reader.view(), self.model.state(i64::MAX));
+        let rows: Vec<_> = state.iter().map(|(key, row)| row.encode(key)).collect();
+        let bytes = rows.iter().map(|row| row.len() as u64).sum();
+        let usage = view.usage(KeyRange::ALL);
+        assert_eq!((usage.keys, usage.live_bytes), (rows.len() as u64, bytes));
+        let mut attached = Vec::new();
+        view.index
+            .attached(|key, lease| attached.push((key.to_vec(), lease)));
+        let rows = rows.iter().map(|row| crate::KeyValue::decode(row).unwrap());
+        let leases = rows.map(|row| (row.key.to_vec(), row.lease));
+        assert!(leases.filter(|(_, lease)| *lease != 0).eq(attached));
+        assert_eq!(
+            self.reader.scrub(Revision::default(), usize::MAX).unwrap(),
+            None
+        );
+        if let Some(memory) = &self.memory {
+            let without_files = memory.restarted();
+            without_files.defragment().unwrap();
+            let (plain, _) = open(&(Arc::new(without_files) as _));
+            assert_eq!(plain.keys_digest(), self.space.keys_digest());
+            if self.space.views().compaction_finished() == view.compacted() {
+                assert_eq!(plain.views().load().usage(KeyRange::ALL), usage);
+            }
+        }
     }
 
     /// Returns a view that was published since the last restart, usually the newest one, and the
@@ -543,7 +595,8 @@ impl World {
         let mut found = Vec::new();
         let read_txn = self.backend.read_txn().unwrap();
         let scan = read_txn.scan(Bucket::Key, &[], None, &mut |key, row| {
-            found.push((key.to_vec(), row.to_vec()));
+            let plain = crate::stored_row::plain(row, &mut Vec::new()).map(<[u8]>::to_vec);
+            found.push((key.to_vec(), plain.unwrap()));
             std::ops::ControlFlow::Continue(())
         });
         scan.unwrap();
@@ -600,8 +653,13 @@ fn model_change(change: &crate::Change) -> ModelChange {
     }
 }
 
-/// Returns how many compactions were hashed.
-fn run(seed: u64, steps: usize, backend: Arc<dyn Backend>, memory: Option<Arc<Memory>>) -> usize {
+/// Returns how many compactions were hashed, and how many starts have used checkpoints.
+fn run(
+    seed: u64,
+    steps: usize,
+    backend: Arc<dyn Backend>,
+    memory: Option<Arc<Memory>>,
+) -> (usize, usize) {
     println!("seed {seed}");
     let mut world = World::new(seed, backend, memory);
     for _ in 0..steps {
@@ -616,10 +674,10 @@ fn run(seed: u64, steps: usize, backend: Arc<dyn Backend>, memory: Option<Arc<Me
         world.check_history();
         world.check_hash();
     }
-    world.hashes_made
+    (world.hashes_made, world.resumed)
 }
 
-fn run_in_memory(seed: u64, steps: usize) -> usize {
+fn run_in_memory(seed: u64, steps: usize) -> (usize, usize) {
     let memory = Arc::new(Memory::new());
     run(seed, steps, memory.clone(), Some(memory))
 }
@@ -627,7 +685,9 @@ fn run_in_memory(seed: u64, steps: usize) -> usize {
 /// covers: P-KV-02, P-KV-04, P-KV-06, P-KV-07, P-KV-10, P-KV-11, P-KV-12, P-W-08, R-009, R-022, R-031, D-23
 #[test]
 fn agrees_with_the_model_in_memory() {
-    let hashed: usize = (0..25).map(|seed| run_in_memory(seed, 250)).sum();
+    let (hashed, resumed): (Vec<_>, Vec<_>) = (0..25).map(|seed| run_in_memory(seed, 250)).unzip();
+    let [hashed, resumed]: [usize; 2] = [hashed, resumed].map(|counts| counts.into_iter().sum());
+    assert!(resumed > 25, "{resumed} starts have used checkpoints");
     assert!(hashed > 25, "{hashed} compactions were hashed");
 }
 

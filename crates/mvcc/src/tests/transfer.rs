@@ -442,3 +442,27 @@ fn an_import_refuses_invalid_rows() {
         assert_eq!(backend.received().unwrap(), [0; 0]);
     }
 }
+
+#[test]
+fn an_export_without_a_limit_holds_deletes_until_their_space_is_needed() {
+    let mut source = Replica::open(Arc::new(Memory::new()));
+    source.apply_to(50);
+    source.settle();
+    let views = source.space.views();
+    let mut export = views.export(usize::MAX).unwrap();
+    source.apply_to(200);
+    let revision = source.space.revision();
+    source.space.compact(revision).unwrap();
+    let mut work = || {
+        for _ in 0..100 {
+            source.space.publish(source.space.applied());
+            while source.space.maintain() {}
+            source.flusher.flush().unwrap();
+        }
+        views.compaction_finished() == revision
+    };
+    assert!(!work() && export.step(1, &mut |_, _| {}).unwrap());
+    views.prefer_deletes();
+    assert!(work());
+    assert!(export.step(1, &mut |_, _| {}).is_err());
+}

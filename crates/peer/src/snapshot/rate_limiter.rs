@@ -1,4 +1,5 @@
-//! Limits the rate of outgoing snapshots while clients write. Without writes there is no limit.
+//! Limits the rate of outgoing snapshots while clients write. The fewer they write, the higher
+//! is the limit, and without writes there is none.
 
 use std::time::Duration;
 
@@ -12,6 +13,8 @@ const GROWTH_WINDOWS: f64 = 20.0;
 /// A snapshot is sent at least this many times as fast as the log grows. The entries that must be
 /// kept in the log for the receiver then need at most half as much space as the snapshot.
 const GROWTH_FACTOR: f64 = 2.0;
+/// Entries in a second from which on the lowest limit holds. Below, it grows in proportion.
+const FULL_LOAD: f64 = 5000.0;
 
 /// Counters of the work of this member.
 #[derive(Debug, Clone, Copy, Default)]
@@ -33,6 +36,8 @@ pub(super) struct RateLimiter {
     busy: bool,
     /// The growth of the log in bytes per second.
     growth: f64,
+    /// Entries in a second, in the last window.
+    load: f64,
 }
 
 impl RateLimiter {
@@ -43,6 +48,7 @@ impl RateLimiter {
             window: None,
             busy: true,
             growth: 0.0,
+            load: FULL_LOAD,
         }
     }
 
@@ -54,7 +60,8 @@ impl RateLimiter {
             return Duration::ZERO;
         }
         let wait = self.due.saturating_sub(now);
-        let rate = self.bytes_per_second.max(GROWTH_FACTOR * self.growth);
+        let allowed = self.bytes_per_second * (FULL_LOAD / self.load).max(1.0);
+        let rate = allowed.max(GROWTH_FACTOR * self.growth);
         self.due = self.due.max(now) + Duration::from_secs_f64(bytes as f64 / rate);
         wait
     }
@@ -66,7 +73,9 @@ impl RateLimiter {
         if passed < WINDOW {
             return;
         }
-        self.busy = work.applied.saturating_sub(before.applied) >= ENTRIES_MIN;
+        let entries = work.applied.saturating_sub(before.applied);
+        self.busy = entries >= ENTRIES_MIN;
+        self.load = entries as f64 / passed.as_secs_f64();
         let logged = work.logged.saturating_sub(before.logged) as f64;
         let windows = passed.as_secs_f64() / WINDOW.as_secs_f64();
         let part = (windows / GROWTH_WINDOWS).min(1.0);
@@ -86,14 +95,25 @@ mod tests {
     }
 
     #[test]
+    fn a_light_load_allows_more() {
+        let mut limiter = RateLimiter::new(100);
+        limiter.wait(0, applied(0), Duration::ZERO);
+        limiter.wait(1000, applied(500), SECOND);
+        assert_eq!(limiter.wait(0, applied(500), SECOND), SECOND);
+    }
+
+    #[test]
     fn bytes_are_distributed_while_clients_write() {
         let mut limiter = RateLimiter::new(100);
         assert_eq!(limiter.wait(50, applied(0), SECOND), Duration::ZERO);
-        assert_eq!(limiter.wait(100, applied(10), SECOND), SECOND / 2);
-        assert_eq!(limiter.wait(1, applied(20), SECOND * 2), SECOND / 2);
+        assert_eq!(limiter.wait(100, applied(10_000), SECOND), SECOND / 2);
+        assert_eq!(limiter.wait(1, applied(20_000), SECOND * 2), SECOND / 2);
         // An unused minute is not made up for.
-        assert_eq!(limiter.wait(100, applied(30), SECOND * 60), Duration::ZERO);
-        assert_eq!(limiter.wait(100, applied(30), SECOND * 60), SECOND);
+        assert_eq!(
+            limiter.wait(100, applied(500_000), SECOND * 60),
+            Duration::ZERO
+        );
+        assert_eq!(limiter.wait(100, applied(500_000), SECOND * 60), SECOND);
     }
 
     #[test]
@@ -105,15 +125,18 @@ mod tests {
         assert_eq!(limiter.wait(100, applied(11), SECOND * 2), Duration::ZERO);
         assert_eq!(limiter.wait(100, applied(11), SECOND * 2), Duration::ZERO);
         // Clients begin to write: from the end of the window on, bytes wait again.
-        assert_eq!(limiter.wait(100, applied(16), SECOND * 3), Duration::ZERO);
-        assert_eq!(limiter.wait(100, applied(16), SECOND * 3), SECOND);
+        assert_eq!(
+            limiter.wait(100, applied(16_000), SECOND * 3),
+            Duration::ZERO
+        );
+        assert_eq!(limiter.wait(100, applied(16_000), SECOND * 3), SECOND);
     }
 
     #[test]
     fn a_snapshot_is_faster_than_the_log_grows() {
         let mut limiter = RateLimiter::new(100);
         let work = |second: u64| WorkCounters {
-            applied: 10 * second,
+            applied: 10_000 * second,
             logged: 1000 * second,
         };
         limiter.wait(0, work(0), Duration::ZERO);

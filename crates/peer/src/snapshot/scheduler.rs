@@ -19,9 +19,9 @@ use ferrod_requests::flush_applied;
 /// Limit of snapshots that are prepared or sent at the same time. Each one delays deletes, and
 /// loads the disk and the network.
 const OUTGOING_MAX: usize = 2;
-/// Limit of superseded rows whose deletion a snapshot may delay. Each needs about 32 bytes of
-/// memory, and its space on disk.
-const HELD_ROWS_MAX: usize = 1_000_000;
+/// A snapshot delays all deletes, or it would start over at each large compaction. The thread that
+/// deletes ends that near the quota, and on a full disk.
+const HELD_ROWS_MAX: usize = usize::MAX;
 /// Limit of waiting for a flush. Snapshots contain only flushed data, so each begins with a flush.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 /// Pause after a failure, because the node requests a new snapshot immediately.

@@ -71,6 +71,12 @@ impl History for StoreHistory {
         let row = reader.get(&view, key, at.0, |row| Bytes::copy_from_slice(row.encoded));
         row.ok().flatten()
     }
+
+    fn expect_previous(&self, key: &[u8], at: Revision) {
+        let mut reader = self.reader.lock();
+        let view = reader.view();
+        reader.read_ahead(&view, key, at.0);
+    }
 }
 
 /// Groups changes by their revision.

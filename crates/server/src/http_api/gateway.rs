@@ -147,7 +147,7 @@ async fn within<T>(
 }
 
 /// Responds with an error.
-fn refuse(status: &Status) -> Response<ReplyBody> {
+pub(super) fn refuse(status: &Status) -> Response<ReplyBody> {
     let body = error_body(status.code() as i32, status.message());
     let body = ReplyBody::Page(Full::from(body));
     let mut response = json(http_status(status.code() as i32), body);

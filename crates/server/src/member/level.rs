@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrod_config::Config;
 use ferrod_datadir::clear_snap_folder;
 use ferrod_node::{MemberId, Role, Term};
 use ferrod_peer::PeerDirectory;
@@ -24,6 +25,8 @@ pub(super) struct LevelKeeper {
     engine: Arc<Engine>,
     directory: Arc<PeerDirectory>,
     member_dir: PathBuf,
+    /// Whether to compress values once the level allows it.
+    compresses: bool,
     /// The level in the directory; `None` before the first check.
     recorded: Option<ClusterLevel>,
     /// The connected members that keep the level down, as last logged.
@@ -35,7 +38,7 @@ impl LevelKeeper {
     pub(super) fn new(
         engine: Arc<Engine>,
         directory: Arc<PeerDirectory>,
-        member_dir: PathBuf,
+        config: &Config,
     ) -> LevelKeeper {
         engine
             .metrics
@@ -45,7 +48,8 @@ impl LevelKeeper {
         let mut keeper = LevelKeeper {
             engine,
             directory,
-            member_dir,
+            member_dir: config.member_dir(),
+            compresses: config.backend_compression,
             recorded: None,
             holding: Vec::new(),
         };
@@ -143,6 +147,8 @@ impl LevelKeeper {
             tracing::warn!(%error, "failed to record the cluster level in the data directory");
             return false;
         }
+        let compresses = self.compresses && level >= ClusterLevel::LARGE_STORES;
+        self.engine.views.set_compression(compresses);
         let offered = self.directory.offered_level();
         if offered < level {
             tracing::warn!(

@@ -28,6 +28,7 @@ use crate::error::Error;
 pub(super) use backend::backend_options;
 pub(super) use log::log_options;
 pub(super) use opened::Opened;
+pub(super) use settings::hub_limits;
 pub(super) use settings::texts;
 
 /// Opens the data directory and starts the log. There is one completion queue for each of the
@@ -89,6 +90,13 @@ impl Stored {
         let (mut store, flusher) =
             opened_store.map_err(|source| of_store("read the backend", source))?;
         refuse_newer_cluster(&store)?;
+        match store.keyspace().has_resumed() {
+            Ok(true) => tracing::info!("built the key index from its checkpoints"),
+            Ok(false) => {}
+            Err(error) => {
+                tracing::warn!(%error, "a checkpoint of the key index is damaged; read all rows instead")
+            }
+        }
         let origin = origin::settle(&config.member_dir(), &opened.recovered, &mut store)?;
         let from = ferrod_datadir::starting_point(&mut store);
         let from = from.map_err(|source| of_store("read the members", source))?;

@@ -123,11 +123,8 @@ impl<'m> RunningMember<'m> {
         if engine.recovery.is_recovering() {
             self.client_listeners.open_for_clients();
         }
-        let mut level = LevelKeeper::new(
-            engine.clone(),
-            self.opened.directory().clone(),
-            self.config.member_dir(),
-        );
+        let mut level =
+            LevelKeeper::new(engine.clone(), self.opened.directory().clone(), self.config);
         let coming_up = async {
             let summaries = tokio::select! {
                 up = come_up(&self.opened, &self.checker, self.config, self.had_data) => up?,
@@ -311,7 +308,7 @@ fn start_runtimes(
     let long_reads = Arc::new(long_reads);
     let worker = |completions: &Arc<CompletionQueue>| {
         let views = opened.engine.views.clone();
-        let limits = ferrod_watch::HubLimits::default();
+        let limits = super::open::hub_limits();
         let watch_streams = WatchStreams::new(views, completions.clone(), limits);
         Arc::new(Worker::new(
             opened.engine.clone(),

@@ -1,5 +1,5 @@
 //! Background tasks of a member: timeouts of requests, expiry of leases and tokens, answers to
-//! other members, compactions, backups, and comparisons.
+//! other members, compactions, backups, comparisons, and the upkeep of the database.
 
 mod auto_compaction;
 mod http_compaction;
@@ -21,7 +21,7 @@ use tokio::task::JoinSet;
 use crate::dashboard;
 use crate::http_history::HttpHistory;
 use ferrod_engine::corruption_check::{self, CorruptionChecker};
-use ferrod_engine::{Engine, ForwardedRenewal, forward_renewals};
+use ferrod_engine::{Engine, ForwardedRenewal, database, forward_renewals};
 use ferrod_grpc::internal::CallCredentials;
 use ferrod_grpc::internal::{SpanQueue, export_spans};
 
@@ -69,6 +69,14 @@ pub(super) fn start(
     tasks.spawn(tokens::run(engine.clone()).boxed());
     tasks.spawn(ferrod_backup::run(engine.clone(), config.backups.clone()).boxed());
     tasks.spawn(corruption_check::compare(checker.clone(), config.checks).boxed());
+    if let Some(bytes) = config.index_checkpoint_bytes {
+        tasks.spawn(database::keep_checkpoints(engine.clone(), bytes).boxed());
+    }
+    tasks.spawn(database::scrub(engine.clone()).boxed());
+    tasks.spawn(database::warn_of_growth(engine.clone()).boxed());
+    if let Some(wait) = config.auto_defrag_delay {
+        tasks.spawn(database::shrink(engine.clone(), wait).boxed());
+    }
     if let Some((tracing, spans)) = config.tracing.clone().zip(inboxes.spans) {
         tasks.spawn(export_spans(tracing, spans).boxed());
     }

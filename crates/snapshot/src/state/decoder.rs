@@ -5,8 +5,8 @@ use ferrod_mvcc::{Bucket, RecordKey};
 
 use super::Position;
 use super::format::{
-    self, CHECKSUM_BYTES, CHUNK_HEAD_BYTES, ChunkKind, Header, MAGIC, PREAMBLE_BYTES, Totals,
-    VERSION, bucket_place,
+    self, CHECKSUM_BYTES, CHUNK_HEAD_BYTES, COMPRESSED_VERSION, ChunkKind, Header, MAGIC,
+    PREAMBLE_BYTES, Totals, VERSION, bucket_place,
 };
 use crate::Error;
 
@@ -86,9 +86,11 @@ impl Decoder {
                 return Ok(None);
             }
             let preamble = self.buffer.split_to(PREAMBLE_BYTES);
-            if preamble[..MAGIC.len()] != *MAGIC || preamble[MAGIC.len()..] != VERSION.to_le_bytes()
-            {
-                return Err(Error::UnknownFormat { known: VERSION });
+            let (magic, mut version) = preamble.split_at(MAGIC.len());
+            if magic != MAGIC || !(VERSION..=COMPRESSED_VERSION).contains(&version.get_u16_le()) {
+                return Err(Error::UnknownFormat {
+                    known: COMPRESSED_VERSION,
+                });
             }
             self.expected = Expected::Header;
         }

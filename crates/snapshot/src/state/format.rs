@@ -1,4 +1,4 @@
-//! Format of the snapshot stream, version 1. All numbers are little endian.
+//! Format of the snapshot stream, versions 1 and 2. All numbers are little endian.
 //!
 //! ```text
 //! stream:   "ferrodST", 8 bytes | version, 2 bytes | chunks: one header, any number of rows, one trailer
@@ -27,6 +27,8 @@
 //!           bytes       8   of these rows, in the payloads of their chunks
 //! ```
 //!
+//! In version 2, the values in the bucket of keys may be compressed, as in a database of format 2.
+//!
 //! Rows are ordered by their bucket's position in `BUCKETS`, then by key, and each occurs once. The
 //! bucket of keys is last, so that a broken stream can continue at a revision. The digest is the
 //! CRC-32C of the payloads of all chunks of rows so far. So a chunk that is lost, repeated or out
@@ -40,6 +42,7 @@ use crate::Error;
 
 pub(super) const MAGIC: &[u8; 8] = b"ferrodST";
 pub(super) const VERSION: u16 = 1;
+pub(super) const COMPRESSED_VERSION: u16 = 2;
 pub(super) const PREAMBLE_BYTES: usize = MAGIC.len() + 2;
 
 /// Bytes before and after the payload of a chunk.

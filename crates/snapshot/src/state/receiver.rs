@@ -14,6 +14,8 @@ use crate::Error;
 pub struct Receiver {
     backend: Arc<dyn Backend>,
     decoder: Decoder,
+    /// Limit of a row when it is decompressed.
+    row_bytes_max: usize,
     /// `None` until the header has been received.
     import: Option<Import>,
 }
@@ -25,6 +27,7 @@ impl Receiver {
         Receiver {
             backend,
             decoder: Decoder::new(chunk_bytes_max),
+            row_bytes_max: chunk_bytes_max,
             import: None,
         }
     }
@@ -57,7 +60,8 @@ impl Receiver {
                 index: header.applied_index,
                 term: header.applied_term,
             };
-            self.import = Some(Import::begin(&*self.backend, applied)?);
+            let import = Import::begin(&*self.backend, applied)?;
+            self.import = Some(import.with_row_limit(self.row_bytes_max));
         }
         Ok(())
     }

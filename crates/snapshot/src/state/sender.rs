@@ -5,7 +5,8 @@ use ferrod_mvcc::{Bucket, Export};
 
 use super::Position;
 use super::format::{
-    self, CHUNK_HEAD_BYTES, ChunkKind, Header, MAGIC, ROWS_BYTES, Totals, VERSION, bucket_place,
+    self, CHUNK_HEAD_BYTES, COMPRESSED_VERSION, ChunkKind, Header, MAGIC, ROWS_BYTES, Totals,
+    VERSION, bucket_place,
 };
 use crate::Error;
 
@@ -115,7 +116,12 @@ impl Sender {
     fn header_chunk(&mut self) -> Vec<u8> {
         let mut chunk = Vec::new();
         chunk.put_slice(MAGIC);
-        chunk.put_u16_le(VERSION);
+        let compresses = self.export.compresses();
+        chunk.put_u16_le(if compresses {
+            COMPRESSED_VERSION
+        } else {
+            VERSION
+        });
         let start = format::begin_chunk(ChunkKind::Header, self.digest, &mut chunk);
         format::put_header(&self.header, self.sent, &mut chunk);
         format::end_chunk(start, &mut chunk);
@@ -150,7 +156,7 @@ impl Sender {
         let mut chunk = Vec::with_capacity(ROWS_BYTES + 4096);
         format::begin_chunk(ChunkKind::Rows, self.digest, &mut chunk);
         let mut rows = 0;
-        let more = self.export.step(ROWS_BYTES, &mut |key, value| {
+        let more = self.export.step_compressed(ROWS_BYTES, &mut |key, value| {
             format::put_row(Bucket::Key, key, value, &mut chunk);
             rows += 1;
         })?;

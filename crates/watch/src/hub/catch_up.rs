@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 /// The watchers that catch up, and the position of the pass.
 #[derive(Debug, Default)]
 pub(super) struct CatchUp {
-    by_range: RangeIndex<WatcherKey>,
+    pub(super) by_range: RangeIndex<WatcherKey>,
     by_next: BTreeMap<Revision, BTreeSet<WatcherKey>>,
     /// The pass has delivered everything below this revision.
     position: Revision,
@@ -55,7 +55,7 @@ impl CatchUp {
 
     /// Returns the lowest revision that a watcher needs and the pass has not reached. `now` is the
     /// newest revision.
-    fn next_first(&mut self, now: Revision) -> Option<Revision> {
+    pub(super) fn next_first(&mut self, now: Revision) -> Option<Revision> {
         let ahead = self
             .by_next
             .range(self.position..)
@@ -103,18 +103,22 @@ impl Hub {
             self.cancel_compacted();
             return None;
         }
-        let mut read = HistoryRead {
-            first,
-            last: self.revision(),
-            revisions_max: self.limits.window_revisions_max,
-            bytes_max: self.limits.window_bytes_max,
-        };
+        let mut read = self.history_read(first);
         if let Some(window) = self.ring.window(read) {
             self.serve(&window, history);
             return None;
         }
         read.last = self.ring.first().previous();
         Some(read)
+    }
+
+    pub(super) fn history_read(&self, first: Revision) -> HistoryRead {
+        HistoryRead {
+            first,
+            last: self.revision(),
+            revisions_max: self.limits.window_revisions_max,
+            bytes_max: self.limits.window_bytes_max,
+        }
     }
 
     /// The second half of [`Hub::catch_up`], which is called with the history.

@@ -43,6 +43,7 @@ const ROUTES: &[(&str, &str, &[&str])] = &[
     ("GET", "/readyz", &["exclude", "verbose"]),
     ("GET", "/version", &[]),
     ("GET", "/metrics", &[]),
+    ("GET", "/usage", &["prefix"]),
     ("GET", "/dashboard", &[]),
     ("GET", "/debug/vars", &[]),
     ("GET", "/debug/pprof", &[]),

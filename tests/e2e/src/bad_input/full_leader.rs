@@ -50,7 +50,8 @@ async fn fill_up(cluster: &Cluster) -> Result<()> {
         .context("the first member cannot be made to lead")?;
     let mut more = None;
     for number in 0..PUTS_MAX {
-        put(&other, number).await?;
+        let logs = || [0, 1].map(|at| cluster.setup(at).log_tail(12)).join("\n\n");
+        put(&other, number).await.with_context(logs)?;
         if more.is_none() && !is_healthy(cluster.setup(0)).await? {
             let status = cluster.status(0).await?;
             let leads = status.header.is_some_and(|h| h.member_id == status.leader);
@@ -88,7 +89,10 @@ async fn is_healthy(setup: &Setup) -> Result<bool> {
 /// Each of these may be tried again, but not for long.
 async fn put(client: &Client, number: usize) -> Result<()> {
     let attempt = async || {
-        let (key, value) = (format!("kept/{number:05}"), vec![b'x'; VALUE_BYTES]);
+        let (key, value) = (
+            format!("kept/{number:05}"),
+            super::noise(number, VALUE_BYTES),
+        );
         client.put(key, value).await.ok()
     };
     poll(PATIENCE / 3, attempt)

@@ -116,7 +116,10 @@ impl Model {
     async fn put(&mut self, client: &Client, key: Bytes, lease: Option<i64>) -> Result<()> {
         self.revision += 1;
         let (value, lease) = (
-            Bytes::from(format!("value-{}", self.revision)),
+            // Every other one is long enough to be compressed.
+            Bytes::from(
+                format!("value-{}", self.revision).repeat(1 + self.revision as usize % 2 * 100),
+            ),
             lease.unwrap_or(0),
         );
         let before = self.keys.get(&key);

@@ -42,6 +42,8 @@ impl Operator {
         let program = program
             .clone()
             .flag("--strict-reconfig-check=false")
+            // A variable, because earlier releases refuse the flag.
+            .variable("ETCD_INDEX_CHECKPOINT_BYTES", "1000")
             .flag("--bcrypt-cost=4")
             .behind_proxy();
         let (certificates, program) = PeerCertificates::new(&folder.join("certificates"), program)?;

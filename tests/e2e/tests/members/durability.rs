@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use ferrod_harness::Program;
-use ferrod_tests::{backups, corruption_check, crash, damage, life_cycle, upgrade};
+use ferrod_tests::{backups, corruption_check, crash, damage, large_stores, life_cycle, upgrade};
 
-use crate::FERROD;
+use crate::{FERROCTL, FERROD};
 
 /// covers: P-01, P-KV-01, P-KV-03, P-KV-04
 #[test]
@@ -175,4 +175,26 @@ fn members_that_may_lack_data_wait_for_the_one_that_is_ahead() {
 #[test]
 fn a_member_that_joins_is_marked_before_it_has_a_log() {
     life_cycle::an_interrupted_joiner_stays_unconfirmed(FERROD.as_ref()).unwrap();
+}
+
+/// covers: D-06
+#[test]
+fn a_large_store_lives_compressed() {
+    large_stores::lives_compressed(FERROD.as_ref(), FERROCTL.as_ref()).unwrap();
+}
+
+#[test]
+fn the_new_format_waits_for_the_level() {
+    large_stores::format_waits_for_the_level(FERROD.as_ref()).unwrap();
+}
+
+/// covers: D-23
+#[test]
+fn digests_find_a_wrong_member_of_a_large_store() {
+    large_stores::digests_find_a_wrong_member(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn the_file_shrinks_by_itself() {
+    large_stores::file_shrinks_by_itself(FERROD.as_ref()).unwrap();
 }

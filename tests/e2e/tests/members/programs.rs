@@ -184,3 +184,13 @@ fn keys_are_listed_as_directories() {
     assert!(ferroctl(&["top"]).contains("leader"));
     member.stop().unwrap();
 }
+
+#[test]
+fn usage_is_counted_for_administrators() {
+    ferrod_tests::usage::is_counted_for_administrators(FERROD.as_ref(), FERROCTL.as_ref()).unwrap();
+}
+
+#[test]
+fn the_warning_of_the_quota_names_the_prefix() {
+    ferrod_tests::usage::the_warning_names_the_prefix(FERROD.as_ref()).unwrap();
+}

@@ -8,7 +8,9 @@ use ferrod_env::{Clock, Disk};
 use ferrod_lease::{CheckpointId, ExpiryOptions, LeaseId};
 use ferrod_metrics::Metrics;
 use ferrod_mvcc::backend::{Backend, Bucket, Memory};
-use ferrod_mvcc::{CompactionHasher, Export, Flusher, Reader, Views};
+use ferrod_mvcc::{
+    CheckpointSpacing, Checkpointer, CompactionHasher, Export, Flusher, Reader, Views,
+};
 use ferrod_node::{
     ClusterId, ConfState, DurableLog, Executor, LogIndex, MemberId, NodeConfig, NodeParts,
     SnapshotMeta, StartingPoint, Term, Timing,
@@ -47,6 +49,7 @@ pub(crate) struct Process {
     pub(crate) views: Views,
     pub(crate) reader: Reader,
     pub(crate) flusher: Flusher,
+    pub(crate) checkpointer: Checkpointer,
     pub(crate) hasher: CompactionHasher,
     pub(crate) watching: Watching,
     pub(crate) lessor: Arc<Lessor>,
@@ -113,6 +116,15 @@ impl Process {
         finish_install(host, opened.recovered.snapshot())?;
         let opened_store = Store::open(host.backend.clone(), mvcc_options(plan));
         let (mut store, flusher) = opened_store.map_err(|error| chain(&error))?;
+        store
+            .keyspace()
+            .has_resumed()
+            .map_err(|error| chain(error))?;
+        // Members differ in how they store the same rows, and each does so over its lives.
+        store
+            .keyspace()
+            .views()
+            .set_compression(!(host.id + host.life).is_multiple_of(3));
         let from = starting_point(&mut store)?;
         let notes = Notes::default();
         let clock: Arc<dyn Clock> = host.clock.clone();
@@ -185,6 +197,10 @@ impl Process {
             notes,
             reader: views.reader(),
             watching: Watching::new(views.clone(), watch_events),
+            checkpointer: views.checkpointer(CheckpointSpacing {
+                bytes: 2000,
+                revisions: 20,
+            }),
             hasher: views.compaction_hasher(),
             views,
             flusher,

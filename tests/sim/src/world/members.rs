@@ -210,6 +210,10 @@ impl World {
                 Ok(progress) => {
                     let handle = process.executor.handle();
                     handle.flushed(LogIndex(progress.applied_index));
+                    process
+                        .checkpointer
+                        .step()
+                        .expect("the memory takes any file");
                     self.counts.flushes += 1;
                 }
                 Err(error) => return self.failed(id, &error.to_string()),

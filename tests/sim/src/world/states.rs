@@ -157,9 +157,11 @@ impl World {
             CALM_STEP_BYTES
         };
         let mut rows = Vec::new();
-        let more = transfer.export.step(step_bytes, &mut |key, value| {
-            rows.push((Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
-        })?;
+        let more = transfer
+            .export
+            .step_compressed(step_bytes, &mut |key, value| {
+                rows.push((Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
+            })?;
         for (key, value) in rows {
             import.add(Bucket::Key, key, value)?;
         }

@@ -1,5 +1,6 @@
 //! Draws the report.
 
+use bytes::Bytes;
 use ferrod_gotext::format_size;
 use ratatui::buffer::Buffer;
 use ratatui::layout::{Alignment, Constraint, Layout, Rect};
@@ -7,8 +8,10 @@ use ratatui::style::{Style, Stylize};
 use ratatui::text::Line;
 use ratatui::widgets::{Cell, Row, Table, Widget};
 
+use super::callers::CallerRates;
 use super::sample::MemberRates;
 use super::writes::Hottest;
+use crate::directories::short_name;
 
 /// Width of the first column, which also takes what is left.
 const NAME_WIDTH: u16 = 21;
@@ -29,8 +32,14 @@ const COLUMNS: [(&str, u16); 13] = [
     ("VERSION", 8),
 ];
 
-/// Draws the members, and the directories that are written most.
-pub(super) fn draw(members: &[MemberRates], hottest: &Hottest, area: Rect, buffer: &mut Buffer) {
+/// Draws the members, the directories that are written most, and the callers.
+pub(super) fn draw(
+    members: &[MemberRates],
+    hottest: &Hottest,
+    callers: &CallerRates,
+    area: Rect,
+    buffer: &mut Buffer,
+) {
     let height = u16::try_from(members.len())
         .unwrap_or(u16::MAX)
         .saturating_add(2);
@@ -56,7 +65,12 @@ pub(super) fn draw(members: &[MemberRates], hottest: &Hottest, area: Rect, buffe
     )
     .header(Row::new(header).style(Style::new().bold()))
     .render(top, buffer);
+    let shares = [1, if callers.rows.is_empty() { 0 } else { 2 }];
+    let [middle, lower] = Layout::vertical(shares.map(Constraint::Fill)).areas(middle);
     keys(hottest, usize::from(middle.height)).render(middle, buffer);
+    if !callers.rows.is_empty() {
+        by_caller(callers, usize::from(lower.height)).render(lower, buffer);
+    }
     Line::from("Latencies are 99th percentiles of the last second.  q: quit")
         .dim()
         .render(bottom, buffer);
@@ -106,6 +120,30 @@ fn keys(hottest: &Hottest, height: usize) -> Table<'static> {
     let header = Row::new([right("WRITES/S".to_owned()), Cell::from(note)]);
     Table::new(rows, [Constraint::Length(10), Constraint::Fill(1)])
         .header(header.style(Style::new().bold()))
+}
+
+fn by_caller(callers: &CallerRates, height: usize) -> Table<'static> {
+    let rate = |count: u64| count as f64 / callers.seconds;
+    let rows = callers.rows.iter().take(height).map(|row| {
+        let mean = (row.requests > 0).then(|| row.microseconds as f64 / row.requests as f64 / 1e3);
+        let numbers = [
+            number(rate(row.requests)),
+            format_size(rate(row.received_bytes) as u64),
+            format_size(rate(row.sent_bytes) as u64),
+            mean.map_or("-".to_owned(), |millis| format!("{millis:.1}ms")),
+        ];
+        let names = [row.caller.clone().into(), row.prefix.clone()];
+        let names = names.map(|name| Cell::from(short_name(&name, &Bytes::new())));
+        Row::new(numbers.map(right).into_iter().chain(names))
+    });
+    let numbers = ["CALLS/S", "IN/S", "OUT/S", "MEAN"].map(|name| right(name.to_owned()));
+    let header = numbers
+        .into_iter()
+        .chain(["CALLER", "PREFIX"].map(Cell::from));
+    let widths = [Constraint::Length(10); 4]
+        .into_iter()
+        .chain([Constraint::Fill(1); 2]);
+    Table::new(rows, widths).header(Row::new(header).style(Style::new().bold()))
 }
 
 fn right(text: String) -> Cell<'static> {
@@ -161,7 +199,13 @@ mod tests {
         let hottest = Hottest::Directories(vec![("/registry/leases/".to_owned(), 12.34)]);
         let area = Rect::new(0, 0, 150, 10);
         let mut buffer = Buffer::empty(area);
-        draw(&members, &hottest, area, &mut buffer);
+        draw(
+            &members,
+            &hottest,
+            &CallerRates::default(),
+            area,
+            &mut buffer,
+        );
         let text = text(&buffer);
         let lines: Vec<&str> = text.lines().collect();
         let words: Vec<&str> = lines[1].split_whitespace().collect();
@@ -175,7 +219,13 @@ mod tests {
 
         let narrow = Rect::new(0, 0, 80, 10);
         let mut buffer = Buffer::empty(narrow);
-        draw(&members, &hottest, narrow, &mut buffer);
+        draw(
+            &members,
+            &hottest,
+            &CallerRates::default(),
+            narrow,
+            &mut buffer,
+        );
         let text = super::text(&buffer);
         assert!(
             text.starts_with("MEMBER") && text.contains("SYNC"),

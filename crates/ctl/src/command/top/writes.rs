@@ -1,4 +1,5 @@
-//! Finds the directories that are written most, by watching all keys.
+//! Finds the directories that are written most, by watching all keys. This is for servers that do
+//! not count that themselves.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -103,13 +104,16 @@ impl Writes {
         self.rates.retain(|_, rate| *rate >= RATE_MIN);
         let mut sorted: Vec<(&Bytes, f64)> = self.rates.iter().map(|(d, r)| (d, *r)).collect();
         sorted.sort_by(|(_, a), (_, b)| b.total_cmp(a));
-        let named = sorted.into_iter().map(|(directory, rate)| {
-            let name = match directory.is_empty() {
-                true => "(no directory)".to_owned(),
-                false => short_name(directory, &Bytes::new()),
-            };
-            (name, rate)
-        });
+        let named = sorted
+            .into_iter()
+            .map(|(directory, rate)| (directory_name(directory), rate));
         Hottest::Directories(named.collect())
+    }
+}
+
+pub(super) fn directory_name(directory: &Bytes) -> String {
+    match directory.is_empty() {
+        true => "(no directory)".to_owned(),
+        false => short_name(directory, &Bytes::new()),
     }
 }

@@ -161,6 +161,9 @@ impl Copy<'_> {
             let path = lmdb.directory.temporary_path(next);
             return Err(at("compare generations", &path)("the copy has other rows"));
         }
+        if old.allows_compressed() {
+            self.target.allow_compressed()?;
+        }
         let target = Arc::into_inner(self.target).expect("the copy's read_txns are gone");
         // heed identifies an environment by its path, so it must be closed before its directory is
         // renamed. Its data are durable, because each commit syncs.

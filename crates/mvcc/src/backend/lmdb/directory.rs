@@ -8,19 +8,16 @@
 mod received;
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use ferrod_env::files::{OwnerOnly as _, drop_cache, sync_dir};
 
+pub(super) use super::at_path::at;
+use super::format;
 use super::pages::{self, Age};
 use crate::Error;
 
-/// The file in a generation that names the version of its layout.
-const FORMAT_FILE: &str = "FORMAT";
-/// The whole content of [`FORMAT_FILE`]: there are ten LMDB databases, named like the buckets, with
-/// rows as in `row.rs`.
-const FORMAT: &str = "ferrod-mvcc generation, format 1\n";
 /// The name that LMDB gives its data file.
 pub(super) const DATA_FILE: &str = "data.mdb";
 const TEMPORARY_SUFFIX: &str = ".tmp";
@@ -43,30 +40,6 @@ impl GenerationNumber {
     fn parse(name: &str) -> Option<Self> {
         let number = name.parse().ok()?;
         (format!("{number}") == name).then_some(Self(number))
-    }
-}
-
-/// The path of a failed operation, with the error of the operating system.
-#[derive(Debug, thiserror::Error)]
-#[error("{}", path.display())]
-struct AtPath {
-    path: PathBuf,
-    source: Box<dyn std::error::Error + Send + Sync>,
-}
-
-/// Returns a function that turns an error of `operation` on `path` into an [`Error`].
-pub(super) fn at<E>(operation: &'static str, path: &Path) -> impl FnOnce(E) -> Error
-where
-    E: Into<Box<dyn std::error::Error + Send + Sync>>,
-{
-    move |source| {
-        Error::backend(
-            operation,
-            AtPath {
-                path: path.to_owned(),
-                source: source.into(),
-            },
-        )
     }
 }
 
@@ -250,9 +223,7 @@ fn create(path: &Path, last: &Path) -> io::Result<()> {
     }
     remove(path)?;
     DirBuilder::new().owner_only().create(path)?;
-    let mut file = File::create_new(path.join(FORMAT_FILE))?;
-    file.write_all(FORMAT.as_bytes())?;
-    file.sync_all()
+    format::write(path, format::FIRST)
 }
 
 /// Returns an error if the generation is open or of an unknown version, or if files are missing or
@@ -276,22 +247,7 @@ fn check_format(path: &Path) -> Result<(), Error> {
     if heed::env_closing_event(&canonical).is_some() {
         return Err(at("open generation", path)("store is already open"));
     }
-    let file = path.join(FORMAT_FILE);
-    let format = fs::read(&file).map_err(at("read format of generation", &file))?;
-    if format != FORMAT.as_bytes() {
-        let found = String::from_utf8_lossy(&format[..format.len().min(80)]).into_owned();
-        let reason = format!("unknown format {found:?}, this version reads {FORMAT:?}");
-        return Err(at("read format of generation", &file)(reason));
-    }
-    Ok(())
-}
-
-/// Whether this is a generation whose format has a higher number than [`FORMAT`].
-pub(super) fn has_newer_format(path: &Path) -> bool {
-    let text = fs::read_to_string(path.join(FORMAT_FILE)).unwrap_or_default();
-    let number = text.strip_prefix(FORMAT.trim_end_matches(['1', '\n']));
-    let number = number.and_then(|rest| rest.split_whitespace().next()?.parse::<u32>().ok());
-    number.is_some_and(|number| number > 1)
+    format::read(path).map(drop)
 }
 
 /// Removes a generation's directory, or a file with its name. It is no error if there is none.

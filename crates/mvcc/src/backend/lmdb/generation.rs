@@ -9,6 +9,7 @@
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{OnceLock, Weak};
 
 use ferrod_env::files::{OwnerOnly as _, reserve};
@@ -19,8 +20,9 @@ use super::super::{Bucket, Op, Sizes, check_key};
 use super::cleaner::Cleaner;
 use super::directory::{self, DATA_FILE, at};
 use super::file_system::name_full_disk;
+use super::page_cache::Temperature;
 use super::pages::Age;
-use super::{LmdbOptions, row};
+use super::{LmdbOptions, format, row};
 use crate::Error;
 
 /// LMDB's meta pages, which belong to no database.
@@ -41,6 +43,10 @@ pub(super) struct Generation {
     /// Set when another generation is in use. The directory is then removed once the last reader is
     /// gone.
     retired: OnceLock<Weak<Cleaner>>,
+    /// Whether the format allows compressed rows.
+    allows_compressed: AtomicBool,
+    /// `None` if the kernel reads ahead.
+    temperature: Option<Temperature>,
 }
 
 /// How [`Op::Append`] is carried out.
@@ -81,7 +87,7 @@ impl Generation {
         };
         let refused = |error| at("create buckets", path)(name_full_disk(path, error));
         let databases = create().map_err(refused)?;
-        Ok(Self::new(path, env, databases))
+        Self::new(path, env, databases, options)
     }
 
     /// Opens an environment that [`Generation::create`] made, at one of its last two transactions.
@@ -103,20 +109,51 @@ impl Generation {
             Ok(databases)
         };
         let databases = open().map_err(at::<heed::Error>("open buckets", path))?;
-        Ok(Self::new(path, env, databases))
+        Self::new(path, env, databases, options)
     }
 
     fn new(
         path: &Path,
         env: Env<WithoutTls>,
         databases: [Database<Bytes, Bytes>; Bucket::ALL.len()],
-    ) -> Self {
-        Self {
+        options: &LmdbOptions,
+    ) -> Result<Self, Error> {
+        Ok(Self {
             path: path.to_owned(),
             env: Some(env),
             databases,
             retired: OnceLock::new(),
+            allows_compressed: AtomicBool::new(format::read(path)? >= format::COMPRESSED),
+            temperature: (!options.read_ahead).then(Temperature::default),
+        })
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    pub(super) fn allows_compressed(&self) -> bool {
+        self.allows_compressed.load(Ordering::Acquire)
+    }
+
+    /// Raises the format, durably. Only one thread may do this at a time.
+    pub(super) fn allow_compressed(&self) -> Result<(), Error> {
+        if !self.allows_compressed() {
+            format::write(&self.path, format::COMPRESSED)
+                .map_err(at("raise format", &self.path))?;
+            self.allows_compressed.store(true, Ordering::Release);
         }
+        Ok(())
+    }
+
+    pub(super) fn is_cold(&self) -> bool {
+        self.temperature.as_ref().is_some_and(Temperature::is_cold)
+    }
+
+    /// Counts a row that this thread is about to read, and returns whether reads are cold.
+    pub(super) fn count_row(&self) -> bool {
+        self.temperature.iter().for_each(Temperature::count_row);
+        self.is_cold()
     }
 
     fn env(&self) -> &Env<WithoutTls> {

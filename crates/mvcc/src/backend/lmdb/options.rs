@@ -13,9 +13,9 @@ pub struct LmdbOptions {
     pub map_bytes: u64,
     /// Read transactions that may exist at the same time.
     pub readers_max: u32,
-    /// Whether the kernel reads ahead after page faults. This makes the scan of a file that is not
-    /// in memory five times faster, but slows down random reads of a file that is much larger than
-    /// the memory.
+    /// Whether the kernel reads ahead after page faults. That slows down random reads of a file
+    /// that is not in memory. Without it, the store reads ahead for scans by itself, and reports
+    /// [cold reads](crate::backend::Backend::is_cold), but only on Linux.
     pub read_ahead: bool,
     /// Whether the store may be on a network file system. LMDB does not support this.
     pub remote_allowed: bool,

@@ -16,6 +16,7 @@ use heed::{PutFlags, RwTxn};
 
 use super::super::{Bucket, Op};
 use super::generation::Generation;
+use super::page_cache;
 use crate::Error;
 
 /// The header of a leaf.
@@ -28,6 +29,19 @@ const ROW_BYTES_MAX: usize = 1500;
 const WINDOW_BYTES_MAX: usize = 256 << 10;
 /// A window is extended if the last delete was at most this many rows ago.
 const NEAR_ROWS: usize = 16;
+
+/// Requests the first pages of long rows, which LMDB reads to delete them.
+pub(super) fn read_ahead(generation: &Generation, txn: &RwTxn<'_>, deletes: &[Op]) {
+    for (bucket, key) in deletes.iter().map(Op::place) {
+        // The delete itself reports errors.
+        if generation.count_row()
+            && let Ok(Some(sealed)) = generation.database(bucket).get(txn, key)
+            && sealed.len() > ROW_BYTES_MAX
+        {
+            page_cache::request(&sealed[..1]);
+        }
+    }
+}
 
 /// Carries out deletes in one bucket, in the order of their keys.
 pub(super) fn delete_sorted(

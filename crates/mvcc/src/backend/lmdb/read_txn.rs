@@ -1,5 +1,6 @@
 //! A read transaction as an owned value.
 
+use std::cell::RefCell;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
@@ -7,13 +8,20 @@ use heed::{RoTxn, WithoutTls};
 
 use super::super::{Bucket, LengthVisitor, ReadTxn, Row, RowsFrom, Visitor};
 use super::generation::Generation;
+use super::page_cache::{self, ReadAhead};
 use super::row;
 use crate::Error;
+
+/// Rows of a cold scan that the disk reads at the same time.
+const SCAN_AHEAD_ROWS: usize = 64;
+/// Longer rows may have several pages.
+const PAGE_ROW_BYTES: usize = 4000;
 
 /// The state of one generation at one commit.
 pub(super) struct LmdbReadTxn {
     // Fields are dropped in this order: the generation can close its environment only after the
     // last transaction.
+    read_ahead: RefCell<ReadAhead>,
     txn: RoTxn<'static, WithoutTls>,
     generation: Arc<Generation>,
 }
@@ -21,6 +29,7 @@ pub(super) struct LmdbReadTxn {
 impl LmdbReadTxn {
     pub(super) fn new(generation: Arc<Generation>) -> Result<Self, Error> {
         Ok(Self {
+            read_ahead: RefCell::default(),
             txn: generation.read()?,
             generation,
         })
@@ -35,8 +44,24 @@ impl LmdbReadTxn {
     ) -> Result<(), Error> {
         let database = self.generation.database(bucket);
         let rows = database.range(&self.txn, &bounds).map_err(read_error)?;
+        let (mut ahead, mut lead) = (None, 0);
         for next in rows {
             let (key, sealed) = next.map_err(read_error)?;
+            if self.generation.count_row() {
+                let rest = (Bound::Included(key), bounds.1);
+                let ahead = match &mut ahead {
+                    Some(ahead) => ahead,
+                    None => ahead.insert(database.range(&self.txn, &rest).map_err(read_error)?),
+                };
+                // The lead grows by one row at a time, so that a short scan requests little.
+                let count = if lead < SCAN_AHEAD_ROWS { 2 } else { 1 };
+                lead += count - 1;
+                for (key, sealed) in ahead.take(count).flatten() {
+                    self.read_ahead.borrow_mut().next_row(key, sealed);
+                }
+            } else {
+                (ahead, lead) = (None, 0);
+            }
             row::open(bucket, key, sealed)?;
             if let ControlFlow::Break(()) = visit(key, sealed) {
                 break;
@@ -52,11 +77,15 @@ impl ReadTxn for LmdbReadTxn {
         if key.is_empty() {
             return Ok(None);
         }
+        let is_cold = self.generation.count_row();
         let sealed = self
             .generation
             .database(bucket)
             .get(&self.txn, key)
             .map_err(read_error)?;
+        if let Some(sealed) = sealed.filter(|sealed| is_cold && sealed.len() > PAGE_ROW_BYTES) {
+            page_cache::request(sealed);
+        }
         sealed
             .map(|sealed| row::open(bucket, key, sealed))
             .transpose()
@@ -94,6 +123,9 @@ impl ReadTxn for LmdbReadTxn {
         let rows = self.generation.database(bucket).range(&self.txn, &bounds);
         for next in rows.map_err(read_error)? {
             let (key, sealed) = next.map_err(read_error)?;
+            if self.generation.count_row() {
+                self.read_ahead.borrow_mut().next_row(key, key);
+            }
             let value_bytes = row::value_bytes(bucket, key, sealed)?;
             if let ControlFlow::Break(()) = visit(key, value_bytes) {
                 break;
@@ -107,8 +139,20 @@ impl ReadTxn for LmdbReadTxn {
         let rows = self.generation.database(bucket).range(&self.txn, &bounds);
         Ok(Box::new(rows.map_err(read_error)?.map(move |next| {
             let (key, sealed) = next.map_err(read_error)?;
+            self.generation.count_row();
             Ok((key, row::open(bucket, key, sealed)?))
         })))
+    }
+
+    fn is_cold(&self) -> bool {
+        self.generation.is_cold()
+    }
+
+    fn read_ahead(&self, bucket: Bucket, key: &[u8]) {
+        // The read itself reports errors.
+        if let Ok(Some(sealed)) = self.generation.database(bucket).get(&self.txn, key) {
+            self.read_ahead.borrow_mut().any_row(sealed);
+        }
     }
 
     fn count(&self, bucket: Bucket) -> Result<u64, Error> {

@@ -108,6 +108,13 @@ impl Incoming for Receiving {
         self.syncer.written()
     }
 
+    fn allow_compressed(&mut self) -> Result<(), Error> {
+        self.target
+            .as_ref()
+            .ok_or(Error::Poisoned)?
+            .allow_compressed()
+    }
+
     fn finish(mut self: Box<Self>) -> Result<(), Error> {
         let target = self.target.take().ok_or(Error::Poisoned)?;
         // A restart may return to the previous transaction, which must be complete too.

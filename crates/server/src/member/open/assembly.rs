@@ -111,7 +111,12 @@ pub(super) fn start(
     })
     .map_err(|source| of_node("start the log", source))?;
     let (clock, recovery) = (shared.clock.clone(), shared.recovery.clone());
-    let hashing = corruption_check::start_hashing(&shared.views, clock, recovery);
+    let hashing = corruption_check::start_hashing_while_small(
+        &shared.views,
+        shared.cluster.clone(),
+        clock,
+        recovery,
+    );
     let hashing = match hashing {
         Ok(hashing) => hashing,
         Err(source) => return Err(no_thread(node, source)),

@@ -37,6 +37,8 @@ pub(super) fn backend_check_depth(
 
 pub(in super::super) fn backend_options(config: &Config) -> LmdbOptions {
     LmdbOptions {
+        // Only on Linux does the store read ahead by itself.
+        read_ahead: !cfg!(target_os = "linux"),
         remote_allowed: config.allows_network_file_system,
         ..LmdbOptions::for_quota(config.storage.quota.bytes().unwrap_or(1 << 40))
     }

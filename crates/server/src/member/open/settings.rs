@@ -21,6 +21,22 @@ pub(super) fn lease_expiry(config: &Config) -> ferrod_lease::ExpiryOptions {
     }
 }
 
+/// The size of a buffer that would like to have `wanted` bytes, and gets at most this fraction of the
+/// memory of the machine or its container.
+fn within_memory(wanted: usize, share: u64) -> usize {
+    let allowed = ferrod_env::process::memory_limit().map(|limit| limit / share);
+    allowed.map_or(wanted, |allowed| allowed.min(wanted as u64) as usize)
+}
+
+/// The limits of the watch hub of each runtime. They share their recent events.
+pub(in super::super) fn hub_limits() -> ferrod_watch::HubLimits {
+    let limits = ferrod_watch::HubLimits::default();
+    ferrod_watch::HubLimits {
+        ring_bytes_max: within_memory(limits.ring_bytes_max, 64),
+        ..limits
+    }
+}
+
 /// The options of the key space.
 pub(super) fn key_space(config: &Config) -> ferrod_mvcc::KeySpaceOptions {
     let options = ferrod_mvcc::KeySpaceOptions::default();
@@ -28,6 +44,7 @@ pub(super) fn key_space(config: &Config) -> ferrod_mvcc::KeySpaceOptions {
     ferrod_mvcc::KeySpaceOptions {
         delete_rows_max: delete_rows_max.unwrap_or(options.delete_rows_max),
         flush_bytes: *flush_bytes_range(config.storage.quota.bytes()).start(),
+        overlay_bytes_max: within_memory(options.overlay_bytes_max, 16),
         ..options
     }
 }
@@ -75,6 +92,8 @@ fn node_limits(config: &Config) -> ferrod_node::NodeLimits {
             Some(quota) => (quota / 2).max(limits.lagging_bytes_max),
             None => limits.snapshot_catchup_bytes_max,
         },
+        uncommitted_bytes_max: (within_memory(limits.uncommitted_bytes_max as usize, 8) as u64)
+            .max(2 * request),
         snapshot_catchup_entries: config.raft.snapshot_catchup_entries,
         ..limits
     }

@@ -14,6 +14,7 @@ use super::Lines;
 /// Requests to the URL for clients, in an order in which all succeed.
 const CLIENT_PAGES: &[&str] = &[
     "GET /health",
+    "GET /usage",
     "GET /livez",
     "GET /livez/serializable_read",
     "GET /readyz",

@@ -140,11 +140,11 @@ fn another_format_is_refused_and_nothing_is_written() {
     let (directory, _) = closed(10);
     let format = directory.path().join("1").join("FORMAT");
     fs::create_dir(directory.path().join("2.tmp")).unwrap();
-    fs::write(&format, "ferrod-mvcc generation, format 2\n").unwrap();
+    fs::write(&format, "ferrod-mvcc generation, format 3\n").unwrap();
     let before = files(directory.path());
     let error = open_error(directory.path());
     assert!(
-        error.contains("format 2") && error.contains("1/FORMAT"),
+        error.contains("format 3") && error.contains("1/FORMAT"),
         "{error}"
     );
     assert_eq!(files(directory.path()), before);

@@ -1,0 +1,95 @@
+//! The callers of the last second, as members of ferrod count them.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use ferrod_client::Client;
+use ferrod_client::proto::usage::{CallerUsage, UsageRequest};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout};
+
+use super::TIMEOUT;
+use super::writes::{Hottest, directory_name};
+use crate::callers::Callers;
+use crate::session::Settings;
+
+/// The members that report their callers, with their last reports.
+pub(super) struct Reports {
+    members: Vec<(Client, Option<Callers>)>,
+    at: Instant,
+}
+
+impl Reports {
+    /// Returns `None` if no member reports to this user, like those of etcd.
+    pub(super) async fn begin(settings: &Settings, endpoints: &[String]) -> Option<Reports> {
+        let mut members = Vec::new();
+        for endpoint in endpoints {
+            let client = timeout(TIMEOUT, settings.connect_to(endpoint)).await;
+            members.extend(
+                client
+                    .ok()
+                    .and_then(Result::ok)
+                    .map(|client| (client, None)),
+            );
+        }
+        let at = Instant::now();
+        let mut reports = Reports { members, at };
+        reports.rates().await;
+        reports
+            .members
+            .iter()
+            .any(|(_, last)| last.is_some())
+            .then_some(reports)
+    }
+
+    /// What was counted in each second since the last call.
+    pub(super) async fn rates(&mut self) -> CallerRates {
+        let mut asking = JoinSet::new();
+        for (at, (client, _)) in self.members.iter().enumerate() {
+            let client = client.clone();
+            asking.spawn(async move {
+                (
+                    at,
+                    timeout(TIMEOUT, client.usage(UsageRequest::default())).await,
+                )
+            });
+        }
+        let began = std::mem::replace(&mut self.at, Instant::now());
+        let mut counted = Callers::default();
+        for (at, report) in asking.join_all().await {
+            let last = &mut self.members[at].1;
+            let before = last.take();
+            if let Ok(Ok(report)) = report {
+                let now = last.insert(Callers::default());
+                now.add(report.callers);
+                counted.add(before.into_iter().flat_map(|before| now.since(before)));
+            }
+        }
+        CallerRates {
+            rows: counted.sorted(),
+            seconds: (self.at - began).as_secs_f64().max(0.001),
+        }
+    }
+}
+
+/// The work of callers within some time.
+#[derive(Debug, Default)]
+pub(super) struct CallerRates {
+    pub(super) rows: Vec<CallerUsage>,
+    pub(super) seconds: f64,
+}
+
+impl CallerRates {
+    pub(super) fn written_most(&self) -> Hottest {
+        let mut writes: BTreeMap<&Bytes, f64> = BTreeMap::new();
+        for row in self.rows.iter().filter(|row| row.writes > 0) {
+            *writes.entry(&row.prefix).or_default() += row.writes as f64 / self.seconds;
+        }
+        let named = writes
+            .into_iter()
+            .map(|(prefix, rate)| (directory_name(prefix), rate));
+        let mut named: Vec<_> = named.collect();
+        named.sort_by(|(_, a), (_, b)| b.total_cmp(a));
+        Hottest::Directories(named)
+    }
+}

@@ -1,0 +1,99 @@
+//! Finds the prefix of a request in its encoded form, which is cheaper than to keep a decoded key.
+
+use ferrod_metrics::Rpc;
+use prost::encoding::{WireType, decode_key, decode_varint};
+
+/// A prefix ends at this slash, or at an earlier one if there is none within the limit.
+const SLASHES_MAX: usize = 3;
+const PREFIX_BYTES_MAX: usize = 96;
+/// Fields that are looked at in one message.
+const FIELDS_MAX: usize = 16;
+
+/// What a request is counted for.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Subject<'m> {
+    pub(crate) prefix: &'m [u8],
+    pub(crate) writes: bool,
+}
+
+impl Subject<'_> {
+    pub(crate) fn of(rpc: Rpc, message: &[u8]) -> Subject<'_> {
+        let (request, writes) = match rpc {
+            Rpc::Range | Rpc::RangeStream => (Some(message), false),
+            Rpc::Put | Rpc::DeleteRange => (Some(message), true),
+            // The first operation of either branch. Its field 1 is a range, and 4 a transaction.
+            Rpc::Txn => match first(message, 2..=3).and_then(|(_, op)| first(op, 1..=3)) {
+                Some((kind, request)) => (Some(request), kind != 1),
+                None => (None, false),
+            },
+            _ => (None, false),
+        };
+        let key = request.and_then(|request| first(request, 1..=1));
+        let key = key.map_or(&[][..], |(_, key)| &key[..key.len().min(PREFIX_BYTES_MAX)]);
+        let slashes = (0..key.len()).filter(|at| key[*at] == b'/');
+        let len = slashes.take(SLASHES_MAX).last().map_or(0, |at| at + 1);
+        Subject {
+            prefix: &key[..len],
+            writes,
+        }
+    }
+}
+
+/// The first field of bytes with one of these numbers.
+fn first(mut message: &[u8], numbers: std::ops::RangeInclusive<u32>) -> Option<(u32, &[u8])> {
+    for _ in 0..FIELDS_MAX {
+        // Checked first, because an error of prost allocates.
+        message.first()?;
+        let (number, kind) = decode_key(&mut message).ok()?;
+        let value = decode_varint(&mut message).ok()?;
+        if kind == WireType::LengthDelimited {
+            let (field, rest) = message.split_at_checked(value.try_into().ok()?)?;
+            if numbers.contains(&number) {
+                return Some((number, field));
+            }
+            message = rest;
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use ferrod_proto::etcdserverpb::request_op::Request;
+    use ferrod_proto::etcdserverpb::{Compare, PutRequest, RequestOp, TxnRequest};
+    use prost::Message as _;
+
+    use super::*;
+
+    #[test]
+    fn the_prefix_is_that_of_the_first_operation() {
+        for (key, prefix) in [
+            ("/registry/pods/a/b", "/registry/pods/"),
+            ("a/b", "a/"),
+            ("a", ""),
+        ] {
+            let put = PutRequest {
+                key: key.into(),
+                ..PutRequest::default()
+            };
+            let txn = TxnRequest {
+                compare: vec![Compare::default()],
+                success: vec![RequestOp {
+                    request: Some(Request::RequestPut(put.clone())),
+                }],
+                failure: Vec::new(),
+            };
+            let (prefix, txn) = (prefix.as_bytes(), txn.encode_to_vec());
+            let expected = Subject {
+                prefix,
+                writes: true,
+            };
+            assert_eq!(Subject::of(Rpc::Put, &put.encode_to_vec()), expected);
+            assert_eq!(Subject::of(Rpc::Txn, &txn), expected);
+            assert_eq!(
+                Subject::of(Rpc::Txn, &txn[..txn.len() - 1]),
+                Subject::default()
+            );
+        }
+    }
+}

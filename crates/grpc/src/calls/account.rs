@@ -1,0 +1,46 @@
+//! Counts a call for its caller.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::dispatch::Call;
+use crate::callers::{Account, Cost, Subject};
+
+impl Call {
+    pub(super) fn count_for_caller(&self, sent_bytes: usize, time: Duration) {
+        let subject = Subject::of(self.rpc, self.request_bytes());
+        let cost = Cost {
+            requests: 1,
+            writes: subject.writes.into(),
+            received_bytes: self.request_bytes().len() as u64,
+            sent_bytes: sent_bytes as u64,
+            time,
+        };
+        let (name, address) = self.caller();
+        self.worker
+            .callers
+            .count(name, address, subject.prefix, &cost);
+    }
+
+    /// The account for the messages of a stream.
+    pub(super) fn account(&self) -> Account {
+        let (name, address) = self.caller();
+        Account::new(
+            name,
+            address,
+            Subject::of(self.rpc, self.request_bytes()).prefix,
+        )
+    }
+
+    fn request_bytes(&self) -> &[u8] {
+        self.request.get().map_or(&[], |request| request)
+    }
+
+    fn caller(&self) -> (&str, Option<IpAddr>) {
+        let name = match (self.user.username.as_str(), self.credentials.common_name()) {
+            ("", Some(common_name)) => common_name,
+            (user, _) => user,
+        };
+        (name, self.limits.remote.map(|remote| remote.ip()))
+    }
+}

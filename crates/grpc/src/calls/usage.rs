@@ -1,0 +1,73 @@
+//! ferrod's own service `Usage`: who fills the store, and who calls this member.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::sync::Arc;
+
+use ferrod_mvcc::{Usage, View};
+use ferrod_proto::ApiError;
+use ferrod_proto::usage::{PrefixUsage, UsageRequest, UsageResponse};
+use ferrod_store::authorize::api_error;
+use tonic::Status;
+
+use super::dispatch::Call;
+use super::status;
+use crate::callers::Callers;
+
+const RETURNED_MAX: usize = 1000;
+/// Children that are looked at. So many take about a third of a second.
+const VISITED_MAX: usize = 200_000;
+
+pub(super) async fn report(call: &Call, request: UsageRequest) -> Result<UsageResponse, Status> {
+    let (engine, services) = (&call.worker.engine, &call.worker.services);
+    let is_root = engine
+        .cluster
+        .load()
+        .auth
+        .requester(&call.user)
+        .check_root();
+    is_root.map_err(|error| status::of(api_error(error)))?;
+    let permit = services.usage_permit.clone().acquire_owned().await;
+    let (view, tables) = (engine.views.load(), services.callers.lock().clone());
+    let reporting = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        let count = RETURNED_MAX.min(request.children as usize);
+        let (children, incomplete) = largest_children(&view, &request.prefix, count);
+        UsageResponse {
+            total: Some(of(&request.prefix, view.usage_below(&request.prefix))),
+            children,
+            incomplete,
+            callers: Callers::report(tables.iter().map(Arc::as_ref)),
+        }
+    });
+    reporting.await.map_err(|_| status::of(ApiError::Stopped))
+}
+
+/// Also returns whether some were not looked at.
+fn largest_children(view: &View, prefix: &[u8], count: usize) -> (Vec<PrefixUsage>, bool) {
+    /// Longer names are cut off, because keys may have megabytes.
+    const NAME_BYTES_MAX: usize = 1024;
+    if count == 0 {
+        return (Vec::new(), false);
+    }
+    let (mut children, mut largest) = (view.children(prefix), BinaryHeap::new());
+    for (name, usage) in children.by_ref().take(VISITED_MAX) {
+        largest.push((Reverse(usage.bytes()), name, usage));
+        if largest.len() > count {
+            largest.pop();
+        }
+    }
+    let cut = |name: &[u8], usage| of(&name[..name.len().min(NAME_BYTES_MAX)], usage);
+    let largest = largest.into_sorted_vec().into_iter();
+    let largest = largest.map(|(_, name, usage)| cut(name, usage));
+    (largest.collect(), children.next().is_some())
+}
+
+fn of(prefix: &[u8], usage: Usage) -> PrefixUsage {
+    PrefixUsage {
+        prefix: prefix.to_vec().into(),
+        keys: usage.keys,
+        live_bytes: usage.live_bytes,
+        history_bytes: usage.history_bytes,
+    }
+}

@@ -1,0 +1,178 @@
+//! Starts from checkpoints of the index, also from damaged ones.
+
+use std::io::Read as _;
+use std::sync::Arc;
+
+use crate::backend::{Backend, Memory, Op, WriteBatch};
+use crate::revision::encode_revision;
+use crate::row::KeyValue;
+use crate::{
+    Bucket, CheckpointSpacing, Checkpointer, EntryId, Error, Flusher, KeyRange, KeySpace,
+    KeySpaceOptions, Revision,
+};
+
+struct Store {
+    backend: Arc<Memory>,
+    space: KeySpace,
+    flusher: Flusher,
+    checkpointer: Checkpointer,
+}
+
+impl Store {
+    fn open(backend: Memory) -> Store {
+        let backend = Arc::new(backend);
+        let opened = KeySpace::open(backend.clone(), KeySpaceOptions::default(), &mut |_| {});
+        let (space, flusher) = opened.unwrap();
+        let spacing = CheckpointSpacing {
+            bytes: u64::MAX,
+            revisions: 5,
+        };
+        Store {
+            backend,
+            checkpointer: space.views().checkpointer(spacing),
+            space,
+            flusher,
+        }
+    }
+
+    /// A base at revision 101, a delta at 106, and one more row.
+    fn filled() -> Store {
+        let mut store = Store::open(Memory::new());
+        for keys in [0..100, 100..105, 105..106] {
+            store.put(keys);
+            store.checkpointer.step().unwrap();
+        }
+        assert_eq!(store.files(), ["index-0-101", "index-101-106"]);
+        store
+    }
+
+    fn put(&mut self, keys: std::ops::Range<u8>) {
+        for key in keys {
+            let mut txn = self.space.write();
+            txn.put(&[key], b"value", key.into());
+            txn.commit();
+        }
+        self.settle();
+    }
+
+    fn settle(&mut self) {
+        for _ in 0..3 {
+            let index = self.space.applied().index + 1;
+            self.space.publish(EntryId { index, term: 1 });
+            while self.space.maintain() {}
+            self.flusher.flush().unwrap();
+        }
+    }
+
+    fn files(&self) -> Vec<String> {
+        let files = self.backend.side_files().unwrap().list().unwrap();
+        files.into_iter().map(|(name, _)| name).collect()
+    }
+
+    fn restarted(&self) -> Store {
+        let store = Store::open(self.backend.restarted());
+        assert_eq!(store.space.keys_digest(), self.space.keys_digest());
+        store
+    }
+
+    fn change_row(&self, main: i64, value: Option<Vec<u8>>) {
+        let (bucket, key) = (
+            Bucket::Key,
+            encode_revision(Revision { main, sub: 0 }).to_vec(),
+        );
+        let ops = vec![match value.map(Into::into) {
+            Some(value) => Op::Put { bucket, key, value },
+            None => Op::Delete { bucket, key },
+        }];
+        self.backend.commit(&WriteBatch { ops }).unwrap();
+    }
+}
+
+#[test]
+fn a_start_reads_no_row_before_the_checkpoint_and_the_scrub_does() {
+    let store = Store::filled();
+    let mut other = Vec::new();
+    let row = KeyValue {
+        key: &[7],
+        create_revision: 9,
+        mod_revision: 9,
+        version: 1,
+        value: b"other",
+        lease: 7,
+    };
+    row.encode(&mut other);
+    store.change_row(9, Some(other));
+    let restarted = store.restarted();
+    assert!(restarted.space.has_resumed().unwrap());
+    let mut reader = restarted.space.views().reader();
+    let next = reader.scrub(Revision::default(), 1).unwrap().unwrap();
+    assert_eq!(next.main, 3);
+    let found = reader.scrub(next, usize::MAX);
+    assert!(matches!(found, Err(Error::Corrupt { key, .. }) if key[7] == 9));
+}
+
+/// covers: D-06
+#[test]
+fn any_damage_of_a_checkpoint_is_found_and_mended() {
+    let store = Store::filled();
+    let files = store.backend.side_files().unwrap();
+    for name in store.files() {
+        let mut good = Vec::new();
+        files.open(&name).unwrap().read_to_end(&mut good).unwrap();
+        for at in 0..good.len() {
+            let mut flipped = good.clone();
+            flipped[at] ^= 1 << (at % 8);
+            for bad in [&good[..at], &flipped] {
+                files.write(&name, &mut |file| file.write_all(bad)).unwrap();
+                let mut restarted = store.restarted();
+                assert!(restarted.space.has_resumed().is_err(), "{name} at {at}");
+                if at % 100 == 0 {
+                    assert!(restarted.checkpointer.step().unwrap());
+                    assert_eq!(restarted.files(), ["index-0-107"]);
+                }
+            }
+        }
+        files
+            .write(&name, &mut |file| file.write_all(&good))
+            .unwrap();
+    }
+}
+
+#[test]
+fn checkpoints_that_do_not_add_up_to_the_rows_are_not_used() {
+    let store = Store::filled();
+    store.change_row(9, None);
+    let restarted = Store::open(store.backend.restarted());
+    let error = restarted.space.has_resumed().unwrap_err().to_string();
+    assert_eq!(error, "the checkpoints lead to 106 rows, and there are 105");
+    assert_eq!(restarted.files(), [""; 0]);
+}
+
+#[test]
+fn a_key_whose_tombstone_was_compacted_after_the_checkpoint_stays_deleted() {
+    let mut store = Store::filled();
+    let mut txn = store.space.write();
+    txn.delete_range(KeyRange::Single(&[3]), false).unwrap();
+    txn.commit();
+    store.put(200..201);
+    store.space.compact(store.space.revision()).unwrap();
+    store.settle();
+    assert!(!store.restarted().space.has_resumed().unwrap());
+    assert!(store.checkpointer.step().unwrap());
+    assert_eq!(store.files(), ["index-0-109"]);
+    assert!(store.restarted().space.has_resumed().unwrap());
+}
+
+#[test]
+fn a_checkpoint_waits_until_its_rows_are_durable() {
+    let mut store = Store::filled();
+    for _ in 0..5 {
+        let mut txn = store.space.write();
+        txn.put(b"unflushed", b"", 0);
+        txn.commit();
+    }
+    store.space.publish(EntryId { index: 99, term: 1 });
+    assert!(!store.checkpointer.step().unwrap());
+    store.flusher.flush().unwrap();
+    assert!(store.checkpointer.step().unwrap());
+}

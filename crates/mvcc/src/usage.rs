@@ -1,0 +1,73 @@
+//! How much of the store the keys of a prefix take.
+
+use crate::index::SubtreeTotals;
+use crate::{KeyRange, View};
+
+/// The keys of a range, and the uncompressed bytes of their rows.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Usage {
+    /// Keys that exist.
+    pub keys: u64,
+    /// Bytes of their newest rows.
+    pub live_bytes: u64,
+    /// Bytes of all other rows, which a compaction would free.
+    pub history_bytes: u64,
+}
+
+impl Usage {
+    /// Returns the bytes of all rows.
+    pub fn bytes(&self) -> u64 {
+        self.live_bytes + self.history_bytes
+    }
+
+    fn of(totals: SubtreeTotals) -> Usage {
+        Usage {
+            keys: totals.live,
+            live_bytes: totals.live_bytes,
+            history_bytes: totals.bytes - totals.live_bytes,
+        }
+    }
+}
+
+impl View {
+    /// Returns the usage of a range, from the index. O(log n).
+    pub fn usage(&self, range: KeyRange<'_>) -> Usage {
+        Usage::of(self.index.totals_of(range))
+    }
+
+    /// Returns the usage of the keys that begin with `prefix`.
+    pub fn usage_below(&self, prefix: &[u8]) -> Usage {
+        self.usage(range(prefix, end_of(prefix).as_deref()))
+    }
+
+    /// Returns the children of a prefix in order: the longer prefixes that end at the next `/`, and
+    /// the keys that have none. Deleted keys count until they are compacted. O(log n) each.
+    pub fn children(&self, prefix: &[u8]) -> impl Iterator<Item = (&[u8], Usage)> {
+        let (mut low, high, len) = (Some(prefix.to_vec()), end_of(prefix), prefix.len());
+        std::iter::from_fn(move || {
+            let key = self
+                .index
+                .first_key(range(low.as_deref()?, high.as_deref()))?;
+            // A slash at the beginning of a key belongs to its first name.
+            let mut rest = key.iter().skip(len.max(1));
+            let Some(slash) = rest.position(|byte| *byte == b'/') else {
+                low = Some([key, &[0]].concat());
+                return Some((key, self.usage(KeyRange::Single(key))));
+            };
+            let child = &key[..=len.max(1) + slash];
+            low = end_of(child);
+            Some((child, self.usage_below(child)))
+        })
+    }
+}
+
+fn range<'k>(low: &'k [u8], high: Option<&'k [u8]>) -> KeyRange<'k> {
+    high.map_or(KeyRange::From(low), |high| KeyRange::Span { low, high })
+}
+
+/// Returns the first key after all that begin with `prefix`, if there is one.
+fn end_of(prefix: &[u8]) -> Option<Vec<u8>> {
+    let last = prefix.iter().rposition(|byte| *byte < u8::MAX)?;
+    Some([&prefix[..last], &[prefix[last] + 1]].concat())
+}
