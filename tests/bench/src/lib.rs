@@ -6,6 +6,7 @@
 //! explains why the benchmark has a client of its own.
 
 mod json;
+pub mod kubernetes;
 mod link;
 mod load;
 mod measure;

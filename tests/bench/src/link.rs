@@ -64,6 +64,18 @@ pub(crate) struct Call {
     pub(crate) keep: Keep,
 }
 
+impl Call {
+    /// A call with one request.
+    pub(crate) fn unary(path: &'static str, tag: u32, keep: Keep) -> Self {
+        Self {
+            path,
+            tag,
+            unary: true,
+            keep,
+        }
+    }
+}
+
 /// The processing of response messages.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Keep {
@@ -216,7 +228,11 @@ impl Link {
                     u8::from(last) * END_STREAM,
                     stream,
                 );
-                self.output.extend(state.unsent.drain(..len));
+                let (front, back) = state.unsent.as_slices();
+                let from_front = len.min(front.len());
+                self.output.extend_from_slice(&front[..from_front]);
+                self.output.extend_from_slice(&back[..len - from_front]);
+                state.unsent.drain(..len);
             }
             if !state.unsent.is_empty() {
                 self.blocked.push_back(stream);
@@ -248,13 +264,7 @@ impl Link {
         path: &'static str,
         message: &impl prost::Message,
     ) -> Result<Ending> {
-        let call = Call {
-            path,
-            tag: 0,
-            unary: true,
-            keep: Keep::Nothing,
-        };
-        self.start(call, message);
+        self.start(Call::unary(path, 0, Keep::Nothing), message);
         let mut events = Vec::new();
         loop {
             self.turn(&mut events).await?;

@@ -6,14 +6,27 @@ use clap::Parser;
 
 /// Measures ferrod and a peer with the same work.
 #[derive(Debug, Parser)]
-#[command(name = "bench")]
+#[command(name = "bench", args_conflicts_with_subcommands = true)]
 struct Command {
     #[command(flatten)]
     options: ferrod_bench::Options,
+    #[command(subcommand)]
+    suite: Option<Suite>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Suite {
+    /// The traffic of a large Kubernetes cluster
+    Kubernetes(ferrod_bench::kubernetes::Options),
 }
 
 fn main() -> ExitCode {
-    match ferrod_bench::run(&Command::parse().options) {
+    let command = Command::parse();
+    let ended = match &command.suite {
+        Some(Suite::Kubernetes(options)) => ferrod_bench::kubernetes::run(options),
+        None => ferrod_bench::run(&command.options),
+    };
+    match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{error:#}");

@@ -58,6 +58,9 @@ impl Inbound {
                 }
                 self.missing = number(&self.prefix, 1) as usize;
                 self.keep = self.keep_next;
+                if matches!(self.keep, Keep::Bytes) {
+                    self.body.reserve_exact(self.missing);
+                }
             }
             let (part, rest) = data.split_at(self.missing.min(data.len()));
             self.missing -= part.len();

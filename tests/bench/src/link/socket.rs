@@ -1,18 +1,18 @@
 //! The socket of a connection, with or without TLS.
 
-use std::io::{self, ErrorKind, IoSlice, Read, Write};
+use std::io::{self, BufRead as _, ErrorKind, IoSlice, Write};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use ferrod_client::tls::{ClientOptions, ClientTls};
+use ferrod_client::tls::{ClientOptions, ClientTls, KeyPair};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, SignatureScheme};
 use tokio::io::{AsyncReadExt as _, Interest};
 use tokio::net::TcpStream;
 
-/// Space for one read without TLS, which may have many responses.
+/// Space for one read, which may have many responses.
 const READ_BYTES: usize = 256 << 10;
 
 /// The address at which a member listens on this machine.
@@ -27,7 +27,13 @@ impl ServerAddress {
     /// A port with TLS. Certificates are not checked, because that costs more than the rest of a
     /// handshake, and would take the processor from the server.
     pub(crate) fn encrypted(port: u16) -> Result<Self> {
+        Self::with_certificate(port, None)
+    }
+
+    /// The same for a client that shows a certificate.
+    pub(crate) fn with_certificate(port: u16, certificate: Option<KeyPair>) -> Result<Self> {
         let client = ClientTls::new(ClientOptions {
+            certificate,
             skip_verification: true,
             ..ClientOptions::default()
         })?;
@@ -52,6 +58,8 @@ impl From<u16> for ServerAddress {
 pub(super) struct Socket {
     tcp: TcpStream,
     tls: Option<Box<ClientConnection>>,
+    /// Encrypted bytes of one read. rustls itself would read 4 KiB at a time.
+    records: Vec<u8>,
 }
 
 impl Socket {
@@ -66,6 +74,7 @@ impl Socket {
         Ok(Self {
             tcp,
             tls: tls.transpose()?.map(Box::new),
+            records: Vec::new(),
         })
     }
 
@@ -113,24 +122,28 @@ impl Socket {
             input.reserve(READ_BYTES);
             return self.tcp.read_buf(input).await.context("read");
         };
-        loop {
-            self.tcp.readable().await?;
-            match tls.read_tls(&mut Records(&self.tcp)) {
-                Ok(0) => return Ok(0),
-                Ok(_) => {}
-                Err(error) if error.kind() == ErrorKind::WouldBlock => continue,
-                Err(error) => return Err(error).context("read"),
+        let before = input.len();
+        while input.len() == before {
+            self.records.clear();
+            self.records.reserve(READ_BYTES);
+            if self.tcp.read_buf(&mut self.records).await.context("read")? == 0 {
+                return Ok(0);
             }
-            let len = tls.process_new_packets()?.plaintext_bytes_to_read();
+            let mut records = &self.records[..];
+            while !records.is_empty() && tls.read_tls(&mut records)? > 0 {
+                let mut left = tls.process_new_packets()?.plaintext_bytes_to_read();
+                while left > 0 {
+                    let chunk = tls.reader().into_first_chunk()?;
+                    let len = chunk.len();
+                    input.extend_from_slice(chunk);
+                    tls.reader().consume(len);
+                    left -= len;
+                }
+            }
             // The handshake has answers.
             while tls.wants_write() && tls.write_tls(&mut Records(&self.tcp)).is_ok() {}
-            if len > 0 {
-                let end = input.len();
-                input.resize(end + len, 0);
-                tls.reader().read_exact(&mut input[end..])?;
-                return Ok(len);
-            }
         }
+        Ok(input.len() - before)
     }
 }
 
@@ -173,14 +186,8 @@ impl ServerCertVerifier for NoChecks {
     }
 }
 
-/// The encrypted bytes, as rustls reads and writes them.
+/// The encrypted bytes, as rustls writes them.
 struct Records<'s>(&'s TcpStream);
-
-impl Read for Records<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.try_read(buffer)
-    }
-}
 
 impl Write for Records<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
