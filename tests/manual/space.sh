@@ -29,6 +29,8 @@ block 'alarm disarm'
 prints OK ferroctl put key <value
 
 before=$(status DBSize)
+# The page gives its own limit.
+unset ETCDCTL_COMMAND_TIMEOUT
 block 'ferroctl defrag'
 after=$(status DBSize)
 ((after < before)) || fail "the database has $after bytes, and had $before"
