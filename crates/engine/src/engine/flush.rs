@@ -43,8 +43,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 pub struct FlushLoop {
     flusher: Flusher,
     views: Views,
-    /// The used bytes from which on deletes do not wait for snapshots.
-    scarce_bytes: u64,
+    /// Near the quota, deletes do not wait for snapshots.
+    quota_bytes: Option<u64>,
     /// The configured pause between deletes. It is never shortened.
     fixed_pause: Option<Duration>,
     /// See [`flush_bytes_range`].
@@ -78,7 +78,7 @@ impl FlushLoop {
         FlushLoop {
             flusher,
             views: engine.views.clone(),
-            scarce_bytes: (engine.limits.quota_bytes).map_or(u64::MAX, |quota| quota / 16 * 15),
+            quota_bytes: engine.limits.quota_bytes,
             fixed_pause,
             flush_bytes: flush_bytes_range(engine.limits.quota_bytes),
             deletes_from: Duration::ZERO,
@@ -111,8 +111,10 @@ impl FlushLoop {
     fn step(&mut self) -> Option<Result<(), Error>> {
         let wake = self.wait();
         let began = self.clock.now();
-        let used = self.views.sizes().map_or(0, |sizes| sizes.used_bytes);
-        if used >= self.scarce_bytes || self.disk_full.load(Ordering::Relaxed) {
+        let sizes = self.views.sizes_for_quota(self.quota_bytes);
+        let used = sizes.map_or(0, |sizes| sizes.used_bytes);
+        let is_near = self.quota_bytes.is_some_and(|max| used >= max / 16 * 15);
+        if is_near || self.disk_full.load(Ordering::Relaxed) {
             self.views.prefer_deletes();
         }
         self.flusher
