@@ -23,6 +23,7 @@ mod reads;
 mod ready;
 mod ready_queue;
 mod recovery;
+mod repeated_accepts;
 mod repeated_appends;
 mod rollback;
 mod snapshot_install;
@@ -45,6 +46,7 @@ use self::mem_log::MemLog;
 use self::proposal_queue::ProposalQueue;
 use self::reads::Reads;
 use self::ready_queue::ReadyQueue;
+use self::repeated_accepts::RepeatedAccepts;
 use self::repeated_appends::RepeatedAppends;
 use crate::{
     Action, AppliedChange, ConfChange, ConfChangeKind, ConfState, Contradiction, Error, Input,
@@ -62,6 +64,7 @@ pub struct Core {
     ready_queue: ReadyQueue,
     apply_queue: ApplyQueue,
     repeated_appends: RepeatedAppends,
+    repeated_accepts: RepeatedAccepts,
     reads: Reads,
     forwarded: ForwardedBatches,
     in_flight: InFlight,
@@ -142,6 +145,7 @@ impl Core {
             ready_queue: ReadyQueue::default(),
             apply_queue: ApplyQueue::default(),
             repeated_appends: RepeatedAppends::default(),
+            repeated_accepts: RepeatedAccepts::default(),
             reads: Reads::new(config.member, config.boot_nonce, config.read_retry_ticks),
             forwarded: ForwardedBatches::default(),
             in_flight: InFlight::default(),
@@ -250,6 +254,11 @@ impl Core {
             self.last_heard.heard(message.from, self.ticks);
         }
         match &message.body {
+            // Only an announcement of a commit may go without an answer.
+            PeerBody::Append {
+                entries, commit, ..
+            } if entries.is_empty() && *commit > self.committed() => {}
+            PeerBody::Append { .. } | PeerBody::Snapshot(_) => self.repeated_accepts.forget(),
             PeerBody::HeartbeatResponse { commit, .. } => {
                 self.removal_notice_answered(message.from, *commit);
             }

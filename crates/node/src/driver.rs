@@ -24,7 +24,7 @@ use self::idle_work::IdleWork;
 use self::permits::Permits;
 use self::stalls::Stalls;
 pub use self::workers::StepResult;
-pub(crate) use self::workers::{FetchLoop, Workers};
+pub(crate) use self::workers::{FetchLoop, Workers, lock};
 use self::writer::WriteJob;
 pub(crate) use self::writer::{LogWriter, WriteLoop};
 use crate::events::NodeEvent;
@@ -78,6 +78,8 @@ pub(crate) struct Driver<S, T> {
     successor_deadline: Option<Duration>,
     idle_work: IdleWork,
     stopping: bool,
+    /// Whether this step runs on another thread than that of the node, and so must not wait.
+    pub(crate) is_guest: bool,
 }
 
 impl<S: StateMachine, T: Transport> Driver<S, T> {
@@ -114,6 +116,7 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
             successor_deadline: None,
             idle_work: IdleWork::default(),
             stopping: false,
+            is_guest: false,
         }
     }
 
@@ -240,6 +243,17 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
         self.last_read = ReadId(self.last_read.0 + 1);
         self.reads.insert(self.last_read, callback);
         self.inputs.push(Input::Read(self.last_read));
+    }
+
+    /// Whether another thread may take the next step. The only voter gains more by doing its jobs
+    /// on the node thread.
+    pub(crate) fn admits_guests(&self) -> bool {
+        !self.core.is_sole_voter() && !self.stopping
+    }
+
+    /// Whether jobs may be done within this step.
+    fn works_here(&self) -> bool {
+        self.core.is_sole_voter() && !self.is_guest
     }
 
     fn election_timeout(&self) -> Duration {
@@ -372,7 +386,7 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
                 self.idle_work.postpone();
                 let batches = std::mem::take(&mut self.writes);
                 self.workers
-                    .write(WriteJob::Batches(batches), self.core.is_sole_voter())?
+                    .write(WriteJob::Batches(batches), self.works_here())?
             } else if let Some(job) = self.applies.pop_front() {
                 let here = self.applies_here(&job, more);
                 self.workers.apply(job, here)?
@@ -485,7 +499,7 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
                 self.timing.apply_here_max > 0
             }
         };
-        few && self.core.is_sole_voter() && self.proposals.is_empty() && !more()
+        few && self.works_here() && self.proposals.is_empty() && !more()
     }
 
     fn finish(&mut self, now: Duration, more: &dyn Fn() -> bool) -> Result<(), Error> {

@@ -1,9 +1,9 @@
 //! How requests reach the node thread: [`NodeHandle`] sends events from any thread, and `NodeLoop`
 //! passes them to the driver.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 
-use crate::queue::QueueSender;
+use crate::queue::{Disconnected, QueueSender};
 use crate::status::SharedStatus;
 use crate::{
     BoxError, DropReason, Error, Input, LogIndex, MemberId, PeerMessage, ProgressCallback,
@@ -13,7 +13,7 @@ use crate::{
 /// Access to a running member from any thread. Cheap to clone.
 #[derive(Clone)]
 pub struct NodeHandle {
-    events: QueueSender<NodeEvent>,
+    events: EventSender,
     status: Arc<SharedStatus>,
 }
 
@@ -26,7 +26,7 @@ pub type ReadCallback = Box<dyn FnOnce(Result<LogIndex, ReadFailure>) + Send>;
 pub type Permit = Box<dyn Send>;
 
 impl NodeHandle {
-    pub(crate) fn new(events: QueueSender<NodeEvent>, status: Arc<SharedStatus>) -> NodeHandle {
+    pub(crate) fn new(events: EventSender, status: Arc<SharedStatus>) -> NodeHandle {
         NodeHandle { events, status }
     }
 
@@ -41,7 +41,7 @@ impl NodeHandle {
     /// [`DropReason::Stopped`].
     pub fn propose(&self, proposal: Proposal) -> Result<(), DropReason> {
         self.events
-            .send(NodeEvent::Propose(proposal))
+            .send_or_step(NodeEvent::Propose(proposal))
             .map_err(|_| DropReason::Stopped)
     }
 
@@ -59,7 +59,7 @@ impl NodeHandle {
         if self.skips_read_index() {
             return callback(Ok(self.status.committed()));
         }
-        if let Err(error) = self.events.send(NodeEvent::Read(callback))
+        if let Err(error) = self.events.send_or_step(NodeEvent::Read(callback))
             && let NodeEvent::Read(callback) = error.0
         {
             callback(Err(ReadFailure::Stopped));
@@ -114,7 +114,9 @@ impl NodeHandle {
     /// Delivers messages that arrived together. Their queue has no limit, so the transport should
     /// stop receiving while too many of its permits are held.
     pub fn receive_all(&self, messages: Vec<PeerMessage>, permit: Permit) {
-        self.send(NodeEvent::Peer(messages, Some(permit)));
+        let event = NodeEvent::Peer(messages, Some(permit));
+        // A member that has stopped ignores all events.
+        let _ = self.events.send_or_step(event);
     }
 
     /// There is a new connection to this peer. Messages on the old one may be lost, and some of
@@ -179,6 +181,10 @@ impl NodeHandle {
         self.input(Input::LowerRecoveryTarget(index));
     }
 
+    pub(crate) fn events(&self) -> &EventSender {
+        &self.events
+    }
+
     fn input(&self, input: Input) {
         self.send(NodeEvent::Input(input));
     }
@@ -186,6 +192,48 @@ impl NodeHandle {
     pub(crate) fn send(&self, event: NodeEvent) {
         // A member that has stopped ignores all events.
         let _ = self.events.send(event);
+    }
+}
+
+/// Sends events to the node.
+#[derive(Clone)]
+pub(crate) struct EventSender {
+    queue: QueueSender<NodeEvent>,
+    /// Set if senders may take steps of the node.
+    steps: Arc<OnceLock<Weak<dyn GuestSteps>>>,
+}
+
+/// Lets a *guest*, which is any other thread, take a step in place of the node thread.
+pub(crate) trait GuestSteps: Send + Sync {
+    /// Tries to handle the event that the caller has just queued, which may be the request of a
+    /// client. Never waits. Returns false if the node thread must be woken.
+    fn try_step(&self, is_request: bool) -> bool;
+}
+
+impl EventSender {
+    pub(crate) fn new(queue: QueueSender<NodeEvent>) -> EventSender {
+        EventSender {
+            queue,
+            steps: Arc::default(),
+        }
+    }
+
+    /// Lets this sender and all its clones take steps.
+    pub(crate) fn admit_guests(&self, steps: Weak<dyn GuestSteps>) {
+        self.steps.get_or_init(|| steps);
+    }
+
+    pub(crate) fn send(&self, event: NodeEvent) -> Result<(), Disconnected<NodeEvent>> {
+        self.queue.send(event)
+    }
+
+    /// Sends an event, and handles it on this thread if that saves a wake-up.
+    pub(crate) fn send_or_step(&self, event: NodeEvent) -> Result<(), Disconnected<NodeEvent>> {
+        let is_request = event.is_request();
+        self.queue.send_or_take(event, || {
+            let steps = self.steps.get().and_then(Weak::upgrade);
+            steps.is_some_and(|steps| steps.try_step(is_request))
+        })
     }
 }
 
@@ -213,6 +261,11 @@ pub(crate) enum NodeEvent {
 }
 
 impl NodeEvent {
+    /// Whether this comes from a client, and so may be one of many.
+    pub(crate) fn is_request(&self) -> bool {
+        matches!(self, NodeEvent::Propose(_) | NodeEvent::Read(_))
+    }
+
     /// The result of jobs of a worker thread.
     pub(crate) fn done(
         writes: usize,

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use crate::driver::{
     Applier, ApplyLoop, Driver, FetchLoop, LogWriter, Next, StepResult, Workers, WriteLoop,
 };
-use crate::events::NodeEvent;
+use crate::events::{EventSender, NodeEvent};
 use crate::node_loop::NodeLoop;
 use crate::queue::queue;
 use crate::status::SharedStatus;
@@ -82,6 +82,7 @@ impl<S: StateMachine, T: Transport> Executor<S, T> {
         status.set_recovering(core.is_recovering());
 
         let (events, inbox) = queue();
+        let events = EventSender::new(events);
         let writer = LogWriter::new(log, clock.clone(), observer.clone(), status.clone());
         let machine = Arc::new(Mutex::new(Applier::new(machine, status.clone())));
         let (workers, writer, applier, fetcher) =

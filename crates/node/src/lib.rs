@@ -41,6 +41,7 @@
 //! on disk is `ferrod-raftlog`, whose types are exported here, too.
 
 mod action;
+mod combining;
 mod compat;
 mod config;
 mod core;

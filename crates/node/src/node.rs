@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread::JoinHandle;
 
+use crate::combining::SharedLoop;
 use crate::driver::Applier;
 use crate::events::NodeEvent;
 use crate::executor::into_machine;
@@ -22,14 +23,39 @@ impl<S: StateMachine> Node<S> {
     /// # Errors
     /// Those of [`Core::new`]; [`Error::Thread`].
     pub fn start<T: Transport>(parts: NodeParts<S, T>) -> Result<Node<S>, Error> {
+        Self::start_threads(parts, false)
+    }
+
+    /// As [`Node::start`], with fewer wake-ups of threads for a member that has peers:
+    /// [`NodeHandle::propose`], [`NodeHandle::read_index`] and [`NodeHandle::receive_all`] may do
+    /// the work of the node thread within the call, and so may the member's other threads.
+    ///
+    /// That work includes calls of the transport, the observer and the callbacks of reads. So their
+    /// locks must not be held during these three calls.
+    ///
+    /// # Errors
+    /// Those of [`Node::start`].
+    pub fn start_combining<T: Transport>(parts: NodeParts<S, T>) -> Result<Node<S>, Error> {
+        Self::start_threads(parts, true)
+    }
+
+    fn start_threads<T: Transport>(
+        parts: NodeParts<S, T>,
+        combines: bool,
+    ) -> Result<Node<S>, Error> {
         let Executor {
             handle,
-            mut node,
+            node,
             mut writer,
             mut applier,
             mut fetcher,
             machine,
         } = Executor::new(parts)?;
+        let node = Arc::new(SharedLoop::new(node));
+        if combines {
+            let steps = Arc::downgrade(&node);
+            handle.events().admit_guests(steps);
+        }
         let (report, outcome) = mpsc::sync_channel(1);
         let threads = vec![
             spawn("wal", move || writer.run())?,
@@ -37,8 +63,6 @@ impl<S: StateMachine> Node<S> {
             spawn("fetch", move || fetcher.run())?,
             spawn("node", move || {
                 let result = node.run();
-                // Requests that other threads send from now on are refused.
-                drop(node);
                 // There is no receiver if the node was dropped instead of stopped.
                 let _ = report.send(result);
             })?,

@@ -1,7 +1,9 @@
 //! The loop of the node thread.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use crossbeam_utils::sync::Parker;
 use ferrod_env::Clock;
 
 use crate::driver::{Driver, Next};
@@ -12,6 +14,9 @@ use crate::{Error, Observer, StateMachine, Transport};
 /// Limit of the events of one step. Further ones wait for the next step.
 const EVENTS_MAX: usize = 64 << 10;
 
+/// Requests that are closer together than this go to the node thread, which takes them in batches.
+const REQUESTS_APART: Duration = Duration::from_micros(200);
+
 /// The loop of the node thread.
 pub(crate) struct NodeLoop<S, T> {
     driver: Driver<S, T>,
@@ -20,6 +25,8 @@ pub(crate) struct NodeLoop<S, T> {
     observer: Arc<dyn Observer>,
     /// Kept to reuse its memory.
     events: Vec<NodeEvent>,
+    /// From this time on, the latest requests count as far enough apart from the next one.
+    calm_from: Duration,
 }
 
 impl<S: StateMachine, T: Transport> NodeLoop<S, T> {
@@ -35,20 +42,27 @@ impl<S: StateMachine, T: Transport> NodeLoop<S, T> {
             clock,
             observer,
             events: Vec::new(),
+            calm_from: Duration::ZERO,
         }
     }
 
-    /// Takes steps until the member has stopped, and sleeps while there are no events.
-    pub(crate) fn run(&mut self) -> Result<(), Error> {
-        loop {
-            match self.step()? {
-                Next::Again => {}
-                Next::Wait(deadline) => {
-                    self.inbox.wait(deadline.saturating_sub(self.clock.now()));
-                }
-                Next::Stopped => return Ok(()),
-            }
+    pub(crate) fn take_parker(&mut self) -> Parker {
+        self.inbox.take_parker()
+    }
+
+    pub(crate) fn now(&self) -> Duration {
+        self.clock.now()
+    }
+
+    /// Takes a step on another thread than that of the node, unless it is better left to that.
+    pub(crate) fn step_as_guest(&mut self, is_request: bool) -> Option<Result<Next, Error>> {
+        if !self.driver.admits_guests() || (is_request && self.now() < self.calm_from) {
+            return None;
         }
+        self.driver.is_guest = true;
+        let next = self.step();
+        self.driver.is_guest = false;
+        Some(next)
     }
 
     pub(crate) fn has_events(&self) -> bool {
@@ -63,8 +77,11 @@ impl<S: StateMachine, T: Transport> NodeLoop<S, T> {
         if self.events.is_empty() && inbox.is_abandoned() && inbox.is_empty() {
             self.events.push(NodeEvent::Stop);
         }
+        let now = self.clock.now();
+        let requests = self.events.iter().filter(|event| event.is_request());
+        self.calm_from = (now + REQUESTS_APART * requests.count() as u32).max(self.calm_from);
         let more = || !inbox.is_empty();
-        let result = self.driver.step(self.clock.now(), &mut self.events, &more);
+        let result = self.driver.step(now, &mut self.events, &more);
         if !matches!(result, Ok(Next::Again | Next::Wait(_))) {
             self.driver.close();
         }

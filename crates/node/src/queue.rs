@@ -53,11 +53,24 @@ pub(crate) fn queue<T>() -> (QueueSender<T>, QueueReceiver<T>) {
 impl<T> QueueSender<T> {
     /// Sends an item. It may be lost if the receiver is dropped at the same time.
     pub(crate) fn send(&self, item: T) -> Result<(), Disconnected<T>> {
+        self.send_or_take(item, || false)
+    }
+
+    /// As [`QueueSender::send`]. If no other item waits, `take` may take this one in the receiver's
+    /// place, and returns whether the receiver can sleep on.
+    pub(crate) fn send_or_take(
+        &self,
+        item: T,
+        take: impl FnOnce() -> bool,
+    ) -> Result<(), Disconnected<T>> {
         if self.shared.receiver_gone.load(Ordering::Acquire) {
             return Err(Disconnected(item));
         }
+        let is_alone = self.shared.items.is_empty();
         self.shared.items.push(item);
-        self.shared.sleeper.unpark();
+        if !(is_alone && take()) {
+            self.shared.sleeper.unpark();
+        }
         Ok(())
     }
 }
@@ -102,6 +115,12 @@ impl<T> QueueReceiver<T> {
         if self.is_empty() && !self.is_abandoned() {
             self.parker.park_timeout(timeout);
         }
+    }
+
+    /// Returns what senders wake, for a thread that sleeps while others use the receiver. The
+    /// receiver itself must not sleep afterwards.
+    pub(crate) fn take_parker(&mut self) -> Parker {
+        std::mem::take(&mut self.parker)
     }
 
     /// Whether all senders are dropped. There may still be items.

@@ -184,6 +184,11 @@ impl ApplyQueue {
         self.commit_persisted(index);
     }
 
+    /// Index of the latest committed removal; 0 if there was none.
+    pub(super) fn last_removal(&self) -> LogIndex {
+        self.last_removal
+    }
+
     /// Index of the latest committed change of membership; 0 if there was none.
     pub(super) fn last_change(&self) -> LogIndex {
         self.last_change

@@ -190,7 +190,10 @@ impl Core {
             .map(|message| (durable && promises_nothing(&message), message));
         for (may_leave, message) in of_leader.chain(of_others) {
             if let Some(mut message) = convert::message(message) {
-                if self.repeated_appends.is_too_early(&message, self.ticks) {
+                let last_removal = self.apply_queue.last_removal();
+                if self.repeated_appends.is_too_early(&message, self.ticks)
+                    || self.repeated_accepts.is_repeated(&message, last_removal)
+                {
                     continue;
                 }
                 let may_leave = may_leave

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use super::workers::{StepResult, Workers, after_job, lock, without_job};
-use crate::events::NodeEvent;
-use crate::queue::{QueueReceiver, QueueSender};
+use crate::events::{EventSender, NodeEvent};
+use crate::queue::QueueReceiver;
 use crate::status::SharedStatus;
 use crate::{
     AppliedChange, CommittedChange, Entry, Error, Input, LogIndex, SnapshotMeta, SoftState,
@@ -41,7 +41,7 @@ impl<S: StateMachine> Workers<S> {
 pub(crate) struct ApplyLoop<S> {
     applier: Arc<Mutex<Applier<S>>>,
     jobs: QueueReceiver<ApplyJob>,
-    events: QueueSender<NodeEvent>,
+    events: EventSender,
 }
 
 /// How long to wait for a job before looking for idle work again.
@@ -51,7 +51,7 @@ impl<S: StateMachine> ApplyLoop<S> {
     pub(super) fn new(
         applier: Arc<Mutex<Applier<S>>>,
         jobs: QueueReceiver<ApplyJob>,
-        events: QueueSender<NodeEvent>,
+        events: EventSender,
     ) -> ApplyLoop<S> {
         ApplyLoop {
             applier,
@@ -102,7 +102,8 @@ impl<S: StateMachine> ApplyLoop<S> {
         };
         let result = lock(&self.applier).run(job);
         let is_ok = result.is_ok();
-        after_job(self.events.send(NodeEvent::done(0, 1, result)).is_ok() && is_ok)
+        let sent = self.events.send_or_step(NodeEvent::done(0, 1, result));
+        after_job(sent.is_ok() && is_ok)
     }
 }
 

@@ -38,7 +38,7 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
         now: Duration,
         more: &dyn Fn() -> bool,
     ) -> Result<(), Error> {
-        let here = self.core.is_sole_voter();
+        let here = self.works_here();
         if let Some(index) = self.idle_work.flushed.take() {
             let wanted = self.core.wanted_from().unwrap_or(index);
             // The limit may stand for "all entries".
@@ -81,8 +81,7 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
 
     /// Makes sure that later damage to the end of the log can be recognised.
     pub(super) fn sync_idle(&mut self) -> Result<(), Error> {
-        self.workers
-            .write(WriteJob::Idle, self.core.is_sole_voter())?;
+        self.workers.write(WriteJob::Idle, self.works_here())?;
         Ok(())
     }
 

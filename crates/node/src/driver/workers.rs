@@ -15,7 +15,7 @@ use ferrod_raftlog::LogReader;
 
 use super::applier::{Applier, ApplyJob, ApplyLoop};
 use super::writer::{LogWriter, WriteJob, WriteLoop};
-use crate::events::NodeEvent;
+use crate::events::{EventSender, NodeEvent};
 use crate::queue::{QueueReceiver, QueueSender, queue};
 use crate::{Fetch, Input, StateMachine};
 
@@ -47,7 +47,7 @@ impl<S: StateMachine> Workers<S> {
     pub(crate) fn new(
         writer: LogWriter,
         applier: Arc<Mutex<Applier<S>>>,
-        events: &QueueSender<NodeEvent>,
+        events: &EventSender,
         bytes_max: u64,
     ) -> (Workers<S>, WriteLoop, ApplyLoop<S>, FetchLoop) {
         let reader = writer.reader();
@@ -117,7 +117,7 @@ const REST_AFTER: Duration = Duration::from_secs(1);
 pub(crate) struct FetchLoop {
     reader: LogReader,
     jobs: QueueReceiver<Fetch>,
-    events: QueueSender<NodeEvent>,
+    events: EventSender,
 }
 
 impl FetchLoop {
@@ -172,6 +172,6 @@ pub(super) fn after_job(goes_on: bool) -> StepResult {
 
 /// Ignores a panic of another thread that held the lock. It has ended the process, or a test that
 /// does not use the state any more.
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -6,8 +6,8 @@ use ferrod_env::Clock;
 use ferrod_raftlog::LogReader;
 
 use super::workers::{StepResult, Workers, after_job, lock, without_job};
-use crate::events::NodeEvent;
-use crate::queue::{QueueReceiver, QueueSender};
+use crate::events::{EventSender, NodeEvent};
+use crate::queue::QueueReceiver;
 use crate::status::SharedStatus;
 use crate::{DurableLog, Error, Input, LogBatch, LogIndex, Observer, StateMachine};
 
@@ -46,7 +46,7 @@ impl<S: StateMachine> Workers<S> {
 pub(crate) struct WriteLoop {
     writer: Arc<Mutex<LogWriter>>,
     jobs: QueueReceiver<WriteJob>,
-    events: QueueSender<NodeEvent>,
+    events: EventSender,
     bytes_max: u64,
     next: Option<WriteJob>,
 }
@@ -55,7 +55,7 @@ impl WriteLoop {
     pub(super) fn new(
         writer: Arc<Mutex<LogWriter>>,
         jobs: QueueReceiver<WriteJob>,
-        events: QueueSender<NodeEvent>,
+        events: EventSender,
         bytes_max: u64,
     ) -> WriteLoop {
         WriteLoop {
@@ -92,7 +92,8 @@ impl WriteLoop {
         }
         let result = lock(&self.writer).run(job);
         let is_ok = result.is_ok();
-        after_job(self.events.send(NodeEvent::done(jobs, 0, result)).is_ok() && is_ok)
+        let sent = self.events.send_or_step(NodeEvent::done(jobs, 0, result));
+        after_job(sent.is_ok() && is_ok)
     }
 
     /// Adds queued batches up to the limit. Returns the number of their jobs.

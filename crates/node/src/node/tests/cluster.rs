@@ -1,9 +1,9 @@
 //! Three members with real threads, connected by channels.
 
-use std::time::Duration;
-
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use super::*;
 
@@ -12,12 +12,18 @@ type Handles = Arc<OnceLock<BTreeMap<MemberId, NodeHandle>>>;
 /// Delivers messages immediately, on the sender's thread.
 struct Local(Handles);
 
+thread_local! {
+    /// The number of messages that were sent on this thread.
+    static SENT: Cell<usize> = const { Cell::new(0) };
+}
+
 impl Transport for Local {
     fn send(&mut self, messages: Vec<PeerMessage>) {
         let Some(handles) = self.0.get() else { return };
         for message in messages {
             if let Some(handle) = handles.get(&message.to) {
-                handle.receive(message);
+                SENT.set(SENT.get() + 1);
+                handle.receive_all(vec![message], Box::new(()));
             }
         }
     }
@@ -27,7 +33,9 @@ struct Cluster {
     members: BTreeMap<MemberId, (Node<Machine>, mpsc::Receiver<Bytes>)>,
 }
 
-fn start_cluster() -> Cluster {
+type Start = fn(NodeParts<Machine, Local>) -> Result<Node<Machine>, Error>;
+
+fn start_cluster(start: Start) -> Cluster {
     let ids = [1, 2, 3].map(MemberId);
     let initial = ids.map(|id| add(id, ConfChangeKind::AddVoter, ""));
     let handles = Handles::default();
@@ -47,7 +55,7 @@ fn start_cluster() -> Cluster {
         let (log, opened) = DurableLog::open(disk, dir, options, Some(identity)).unwrap();
         let (applied, results) = mpsc::channel();
         let (report, _) = mpsc::channel();
-        let node = Node::start(NodeParts {
+        let node = start(NodeParts {
             config: NodeConfig::new(member, 1, 1),
             timing: Timing {
                 tick: Duration::from_millis(5),
@@ -129,7 +137,20 @@ impl Cluster {
 /// covers: P-KV-05
 #[test]
 fn writes_and_reads_work_on_every_member() {
-    let cluster = start_cluster();
+    write_and_read(start_cluster(Node::start));
+    assert_eq!(SENT.get(), 0, "only node threads send");
+}
+
+#[test]
+fn a_caller_takes_the_step_of_a_sleeping_node_thread() {
+    let cluster = start_cluster(Node::start_combining);
+    while SENT.get() == 0 {
+        cluster.propose(cluster.leader(), &Bytes::from_static(b"first"));
+    }
+    write_and_read(cluster);
+}
+
+fn write_and_read(cluster: Cluster) {
     let leader = cluster.leader();
     let ids: Vec<_> = cluster.members.keys().copied().collect();
     for n in 0..50u64 {

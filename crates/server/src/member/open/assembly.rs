@@ -86,7 +86,7 @@ pub(super) fn start(
     let held_calls = ferrod_backup::HeldCalls::new(opened.recovered.entries(), committed_at_start);
     let machine = shared.replica(config, store, completion_queues.clone());
     let summaries = machine.summaries();
-    let node = Node::start(NodeParts {
+    let node = Node::start_combining(NodeParts {
         config: ferrod_node::NodeConfig {
             recovery_target: recovering.map(|recovering| recovering.until),
             ..settings::node_config(config, shared.member, random.next_u64())
