@@ -1,25 +1,42 @@
 //! All leases and the keys attached to them: the replicated state.
 //!
-//! There are two maps with the same attachments. A lease has an ordered set of its keys, because a
-//! revocation deletes them in that order. A key has its lease, because a put must find the lease
-//! from which it detaches the key. Nothing here depends on time, on the order of a hash map or on a
-//! setting. So applying the same entries always gives the same state and the same results.
+//! A lease has an ordered set of its keys, because a revocation deletes them in that order. A caller
+//! that knows the lease of each key needs nothing else. For others there is a map from keys to
+//! leases, which takes several times as much memory, and so is only built by the first call that
+//! needs it. Nothing here depends on time, on the order of a hash map or on a setting. So applying the
+//! same entries always gives the same state and the same results.
 
 #[cfg(test)]
 mod tests;
 
-use crate::{Error, LeaseId, Ttl};
+use crate::key_set::KeySet;
+use crate::{Error, LeaseId, SortedKeys, Ttl};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
+use std::sync::OnceLock;
 
 /// A lease, as all members know it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lease {
     ttl: Ttl,
     checkpoint: Option<Ttl>,
-    keys: BTreeSet<Bytes>,
+    keys: KeySet,
+    /// The same keys, for the calls that lend them out.
+    whole_keys: Derived<BTreeSet<Bytes>>,
 }
+
+/// A copy of other state in another form. Once it is built, each change is made in both.
+#[derive(Debug, Clone, Default)]
+struct Derived<T>(OnceLock<T>);
+
+impl<T> PartialEq for Derived<T> {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl<T> Eq for Derived<T> {}
 
 impl Lease {
     /// Returns the time to live with which the lease was granted.
@@ -32,15 +49,31 @@ impl Lease {
         self.checkpoint
     }
 
-    /// Returns the attached keys in ascending order.
-    pub fn keys(&self) -> impl ExactSizeIterator<Item = &Bytes> + DoubleEndedIterator {
-        self.keys.iter()
+    /// Returns the number of attached keys.
+    pub fn key_count(&self) -> usize {
+        self.keys.len()
     }
 
-    /// Returns the first attached key that is not below `low`.
+    /// Returns copies of the attached keys that are not below `low`, in ascending order.
+    pub fn keys_from(&self, low: &[u8]) -> impl Iterator<Item = Bytes> {
+        self.keys.iter_from(low).map(Bytes::from)
+    }
+
+    /// Returns the attached keys in ascending order. From then on they take more memory, which
+    /// [`Lease::keys_from`] avoids.
+    pub fn keys(&self) -> impl ExactSizeIterator<Item = &Bytes> + DoubleEndedIterator {
+        self.whole_keys().iter()
+    }
+
+    /// Returns the first attached key that is not below `low`, at the cost of [`Lease::keys`].
     pub fn first_key_from(&self, low: &[u8]) -> Option<&Bytes> {
         let from = (Bound::Included(low), Bound::Unbounded);
-        self.keys.range::<[u8], _>(from).next()
+        self.whole_keys().range::<[u8], _>(from).next()
+    }
+
+    fn whole_keys(&self) -> &BTreeSet<Bytes> {
+        let build = || self.keys_from(b"").collect();
+        self.whole_keys.0.get_or_init(build)
     }
 }
 
@@ -61,7 +94,7 @@ pub struct Grant {
 pub struct Leases {
     leases: BTreeMap<LeaseId, Lease>,
     /// Invariant: `by_key[key] == id` exactly if `leases[id].keys` holds `key`. Never iterated.
-    by_key: HashMap<Bytes, LeaseId>,
+    by_key: Derived<HashMap<Bytes, LeaseId>>,
 }
 
 impl Leases {
@@ -87,6 +120,14 @@ impl Leases {
     /// # Errors
     /// [`Error::Exists`] if the id is in use.
     pub fn restore(&mut self, grant: Grant) -> Result<(), Error> {
+        self.restore_with_keys(grant, SortedKeys::default())
+    }
+
+    /// Adds a lease that was read from the store, with keys that no other lease has.
+    ///
+    /// # Errors
+    /// [`Error::Exists`] if the id is in use.
+    pub fn restore_with_keys(&mut self, grant: Grant, keys: SortedKeys) -> Result<(), Error> {
         if self.leases.contains_key(&grant.id) {
             return Err(Error::Exists(grant.id));
         }
@@ -95,14 +136,16 @@ impl Leases {
             ttl,
             checkpoint,
         } = grant;
-        self.leases.insert(
-            id,
-            Lease {
-                ttl,
-                checkpoint,
-                keys: BTreeSet::new(),
-            },
-        );
+        let lease = Lease {
+            ttl,
+            checkpoint,
+            keys: keys.finish(),
+            whole_keys: Derived::default(),
+        };
+        if let Some(by_key) = self.by_key.0.get_mut() {
+            by_key.extend(lease.keys_from(b"").map(|key| (key, id)));
+        }
+        self.leases.insert(id, lease);
         Ok(())
     }
 
@@ -113,14 +156,44 @@ impl Leases {
     /// [`Error::NotFound`] if there is no such lease.
     pub fn revoke(&mut self, id: LeaseId) -> Result<Vec<Bytes>, Error> {
         let lease = self.leases.remove(&id).ok_or(Error::NotFound(id))?;
-        for key in &lease.keys {
-            self.by_key.remove(key);
-        }
-        self.release_memory();
-        Ok(lease.keys.into_iter().collect())
+        let keys: Vec<Bytes> = lease.keys_from(b"").collect();
+        keys.iter().for_each(|key| self.unmap(key));
+        Ok(keys)
     }
 
-    /// Attaches `key` to the lease `id`, and detaches it from its previous one.
+    /// Attaches a key that has no other lease to the lease `id`.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if there is no such lease.
+    pub fn add_key(&mut self, key: &[u8], id: LeaseId) -> Result<(), Error> {
+        let lease = self.leases.get_mut(&id).ok_or(Error::NotFound(id))?;
+        lease.keys.insert(key);
+        if let Some(whole_keys) = lease.whole_keys.0.get_mut() {
+            whole_keys.insert(Bytes::copy_from_slice(key));
+        }
+        if let Some(by_key) = self.by_key.0.get_mut() {
+            by_key.insert(Bytes::copy_from_slice(key), id);
+        }
+        Ok(())
+    }
+
+    /// Detaches a key from the lease `id`, and returns whether it was attached to that.
+    pub fn remove_key(&mut self, key: &[u8], id: LeaseId) -> bool {
+        let Some(lease) = self.leases.get_mut(&id) else {
+            return false;
+        };
+        if let Some(whole_keys) = lease.whole_keys.0.get_mut() {
+            whole_keys.remove(key);
+        }
+        let was_attached = lease.keys.remove(key);
+        if was_attached {
+            self.unmap(key);
+        }
+        was_attached
+    }
+
+    /// Attaches `key` to the lease `id`, and detaches it from its previous one, at the cost of
+    /// [`Leases::lease_of`].
     ///
     /// # Errors
     /// [`Error::NotFound`] if there is no such lease. The key then stays attached to its previous
@@ -129,29 +202,18 @@ impl Leases {
         if !self.leases.contains_key(&id) {
             return Err(Error::NotFound(id));
         }
-        match self.by_key.insert(key.clone(), id) {
-            Some(old) if old == id => return Ok(()),
-            Some(old) => self.forget_key(old, &key),
-            None => {}
-        }
-        self.leases
-            .get_mut(&id)
-            .expect("looked up above")
-            .keys
-            .insert(key);
-        Ok(())
+        self.detach(&key);
+        self.add_key(&key, id)
     }
 
-    /// Detaches `key` from its lease and returns the lease, if it has one.
-    ///
-    /// This takes one comparison while no key has a lease, because every put and delete calls it.
+    /// Detaches `key` from its lease and returns the lease, if it has one, at the cost of
+    /// [`Leases::lease_of`].
     pub fn detach(&mut self, key: &[u8]) -> Option<LeaseId> {
-        if self.by_key.is_empty() {
-            return None;
-        }
-        let id = self.by_key.remove(key)?;
-        self.forget_key(id, key);
-        self.release_memory();
+        let id = self.lease_of(key)?;
+        assert!(
+            self.remove_key(key, id),
+            "a key is among the keys of its lease"
+        );
         Some(id)
     }
 
@@ -171,13 +233,16 @@ impl Leases {
         self.leases.get(&id)
     }
 
-    /// Returns the lease that `key` is attached to.
+    /// Returns the lease that `key` is attached to. The first call builds a map of all keys, which
+    /// is kept from then on.
     pub fn lease_of(&self, key: &[u8]) -> Option<LeaseId> {
-        if self.by_key.is_empty() {
-            None
-        } else {
-            self.by_key.get(key).copied()
-        }
+        let by_key = self.by_key.0.get_or_init(|| {
+            let leases = self.iter();
+            let keys =
+                leases.flat_map(|(id, lease)| lease.keys_from(b"").map(move |key| (key, id)));
+            keys.collect()
+        });
+        by_key.get(key).copied()
     }
 
     /// Returns the number of leases.
@@ -209,19 +274,15 @@ impl Leases {
             })
     }
 
-    fn forget_key(&mut self, id: LeaseId, key: &[u8]) {
-        let lease = self.leases.get_mut(&id).expect("a key's lease exists");
-        assert!(
-            lease.keys.remove(key),
-            "a key is among the keys of its lease"
-        );
-    }
-
-    /// A hash map does not free memory when entries are removed, so after many sessions it would
-    /// keep this memory forever.
-    fn release_memory(&mut self) {
-        if self.by_key.capacity() > 1024 + 8 * self.by_key.len() {
-            self.by_key.shrink_to(2 * self.by_key.len());
+    /// Removes a key from the map. A hash map does not free memory by itself, so after many
+    /// sessions it would keep this memory forever.
+    fn unmap(&mut self, key: &[u8]) {
+        let Some(by_key) = self.by_key.0.get_mut() else {
+            return;
+        };
+        by_key.remove(key);
+        if by_key.capacity() > 1024 + 8 * by_key.len() {
+            by_key.shrink_to(2 * by_key.len());
         }
     }
 }

@@ -18,10 +18,12 @@
 //!
 //! Numbers in payloads are varints. Keys are in ascending order.
 
+mod base;
 mod chain;
 
 use std::io::{self, BufReader, Read, Write};
 
+pub(crate) use base::read_base;
 pub(crate) use chain::{Chain, Link};
 
 use crate::backend::SideFiles;
@@ -81,7 +83,7 @@ fn write_block(file: &mut dyn Write, block: &mut Vec<u8>, checksum: &mut u32) ->
     Ok(())
 }
 
-/// Visits the keys of a checkpoint in order, with their records. Returns its latest compaction.
+/// Visits the keys of a checkpoint in order, with their records.
 ///
 /// # Errors
 /// If it is damaged. Some keys may have been visited by then.
@@ -89,33 +91,55 @@ pub(crate) fn read(
     files: &dyn SideFiles,
     link: Link,
     mut visit: impl FnMut(&[u8], &[KeyRecord], RowFacts),
-) -> io::Result<i64> {
-    let damaged = |reason| io::Error::other(format!("checkpoint {} {reason}", link.name()));
-    let mut file = BufReader::new(files.open(&link.name())?);
-    let mut magic = [0; MAGIC.len()];
-    file.read_exact(&mut magic)
-        .map_err(|_| damaged("is cut off"))?;
-    let (mut block, mut checksum) = (Vec::new(), 0);
-    read_block(&mut file, &mut block, &mut checksum).map_err(damaged)?;
-    let mut head = &block[..];
-    let [version, after, last, compacted] = [(); 4].map(|()| read_varint(&mut head));
-    let named = [link.after, link.last].map(|main| Some(main.cast_unsigned()));
-    let is_known = magic == *MAGIC && version == Some(VERSION) && [after, last] == named;
-    let compacted = compacted.filter(|_| is_known);
-    let compacted = compacted.ok_or_else(|| damaged("has a wrong head"))?;
-    let mut entry = Entry::default();
-    loop {
-        read_block(&mut file, &mut block, &mut checksum).map_err(damaged)?;
-        let mut rest = &block[..];
-        if rest.is_empty() {
-            return Ok(compacted.cast_signed());
-        }
-        while !rest.is_empty() {
-            entry
-                .advance(&mut rest, link)
-                .ok_or_else(|| damaged("has a wrong key"))?;
-            visit(&entry.key, &entry.records, entry.facts);
-        }
+) -> io::Result<()> {
+    let (mut blocks, mut entry) = (Blocks::open(files, link)?, Entry::default());
+    while let Some(block) = blocks.next()? {
+        entry.read_keys(&block, link, &mut visit)?;
+    }
+    Ok(())
+}
+
+fn damaged(link: Link, reason: &str) -> io::Error {
+    io::Error::other(format!("checkpoint {} {reason}", link.name()))
+}
+
+/// The blocks with keys of a checkpoint.
+struct Blocks {
+    file: BufReader<Box<dyn Read>>,
+    link: Link,
+    checksum: u32,
+    /// The latest compaction.
+    compacted: i64,
+}
+
+impl Blocks {
+    fn open(files: &dyn SideFiles, link: Link) -> io::Result<Blocks> {
+        let mut file = BufReader::new(files.open(&link.name())?);
+        let mut magic = [0; MAGIC.len()];
+        file.read_exact(&mut magic)
+            .map_err(|_| damaged(link, "is cut off"))?;
+        let (mut block, mut checksum) = (Vec::new(), 0);
+        read_block(&mut file, &mut block, &mut checksum).map_err(|why| damaged(link, why))?;
+        let mut head = &block[..];
+        let [version, after, last, compacted] = [(); 4].map(|()| read_varint(&mut head));
+        let named = [link.after, link.last].map(|main| Some(main.cast_unsigned()));
+        let is_known = magic == *MAGIC && version == Some(VERSION) && [after, last] == named;
+        let compacted = compacted.filter(|_| is_known);
+        let compacted = compacted.ok_or_else(|| damaged(link, "has a wrong head"))?;
+        Ok(Blocks {
+            file,
+            link,
+            checksum,
+            compacted: compacted.cast_signed(),
+        })
+    }
+
+    /// Returns the next block, which is verified; `None` at the end.
+    fn next(&mut self) -> io::Result<Option<Vec<u8>>> {
+        let mut block = Vec::with_capacity(BLOCK_BYTES + BLOCK_BYTES / 16);
+        let read = read_block(&mut self.file, &mut block, &mut self.checksum);
+        read.map_err(|why| damaged(self.link, why))?;
+        Ok((!block.is_empty()).then_some(block))
     }
 }
 
@@ -142,7 +166,7 @@ fn read_block(
 }
 
 /// The key that was read last.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct Entry {
     key: Vec<u8>,
     records: Vec<KeyRecord>,
@@ -150,6 +174,21 @@ struct Entry {
 }
 
 impl Entry {
+    /// Visits the keys of the block that follows this key.
+    fn read_keys(
+        &mut self,
+        mut block: &[u8],
+        link: Link,
+        mut visit: impl FnMut(&[u8], &[KeyRecord], RowFacts),
+    ) -> io::Result<()> {
+        while !block.is_empty() {
+            self.advance(&mut block, link)
+                .ok_or_else(|| damaged(link, "has a wrong key"))?;
+            visit(&self.key, &self.records, self.facts);
+        }
+        Ok(())
+    }
+
     /// Reads the next key. Returns `None` if it is malformed or out of order.
     fn advance(&mut self, rest: &mut &[u8], link: Link) -> Option<()> {
         let shared = usize::try_from(read_varint(rest)?).ok()?;

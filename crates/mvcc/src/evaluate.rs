@@ -9,7 +9,7 @@ use std::ops::ControlFlow;
 
 use crate::backend::{Bucket, ReadTxn};
 use crate::change::Change;
-use crate::index::{Direction, Index, KeyRecord};
+use crate::index::{Direction, Index, KeyRecord, SplitKey};
 use crate::overlay::Overlay;
 use crate::query::{RangeQuery, RowRef, SortTarget};
 use crate::revision::encode_revision;
@@ -111,16 +111,16 @@ pub(crate) fn corrupt(revision: Revision, reason: &'static str) -> Error {
 pub(crate) type Sink<'s> = dyn FnMut(RowRef<'_>) + 's;
 
 /// A range read whose revision is resolved.
-pub(crate) struct Evaluation<'a, 'q> {
+pub(crate) struct Evaluation<'a> {
     pub(crate) index: &'a Index,
     pub(crate) rows: ViewRows<'a>,
-    pub(crate) query: &'q RangeQuery<'q>,
+    pub(crate) query: &'a RangeQuery<'a>,
     /// The main revision to read at: that of the query, after it was checked.
     pub(crate) at: i64,
     pub(crate) work_limit: &'a WorkLimit,
 }
 
-impl<'a> Evaluation<'a, '_> {
+impl<'a> Evaluation<'a> {
     /// Passes the rows to `sink`, and returns the count and whether the limit cut off rows.
     pub(crate) fn run(
         &self,
@@ -197,7 +197,7 @@ impl<'a> Evaluation<'a, '_> {
         let (mut seen, mut left, mut more) = (0, self.query.rows_max(), false);
         let mut rows = SequentialRows::new(self.rows);
         let mut result = Ok(());
-        let mut announced = VecDeque::new();
+        let (mut announced, mut buffer) = (VecDeque::new(), Vec::new());
         let (range, at) = (self.query.range, self.at);
         let reads_ahead = !self.query.keys_only
             && !matches!(range, KeyRange::Single(_))
@@ -222,13 +222,13 @@ impl<'a> Evaluation<'a, '_> {
                 }
             }
             if let Some((key, record)) = next {
-                result = self.emit(key, record, &mut rows, scratch, sink);
+                result = self.emit(key.joined(&mut buffer), record, &mut rows, scratch, sink);
             }
             continue_if(result.is_ok())
         });
         result?;
         for (key, record) in announced {
-            self.emit(key, record, &mut rows, scratch, sink)?;
+            self.emit(key.joined(&mut buffer), record, &mut rows, scratch, sink)?;
         }
         Ok((seen, more))
     }
@@ -252,9 +252,16 @@ impl<'a> Evaluation<'a, '_> {
         });
         result?;
         let (sorted, more) = top.finish();
+        let mut buffer = Vec::new();
         for row in sorted {
             self.work_limit.spend(SEARCH_COST)?;
-            self.emit(row.key, row.record, &mut rows, scratch, sink)?;
+            self.emit(
+                row.key.joined(&mut buffer),
+                row.record,
+                &mut rows,
+                scratch,
+                sink,
+            )?;
         }
         Ok((seen as i64, more))
     }
@@ -270,7 +277,7 @@ impl<'a> Evaluation<'a, '_> {
 
     fn fetch(
         &self,
-        key: &'a [u8],
+        key: SplitKey<'a>,
         record: KeyRecord,
         rows: &mut SequentialRows<'a>,
     ) -> Result<Fetched<'a>, Error> {

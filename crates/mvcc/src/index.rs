@@ -17,6 +17,7 @@ mod packed_keys;
 mod record;
 mod run;
 mod sparse;
+mod split_key;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -31,6 +32,7 @@ use leaf::Leaf;
 pub(crate) use packed_keys::common;
 pub(crate) use record::{KeyRecord, RowFacts};
 pub(crate) use run::Run;
+pub(crate) use split_key::SplitKey;
 
 use crate::{KeyRange, RecordKey, Revision};
 
@@ -149,12 +151,12 @@ impl Default for Index {
 }
 
 impl Index {
-    /// Adds the record that `make` derives from the key's newest one, and returns it. The records of
-    /// a key must come in revision order.
+    /// Adds the record that `make` derives from the key's newest one and its lease, and returns it.
+    /// The records of a key must come in revision order.
     pub(crate) fn write(
         &mut self,
         key: &[u8],
-        make: impl FnOnce(Option<&KeyRecord>) -> (KeyRecord, RowFacts),
+        make: impl FnOnce(Option<(&KeyRecord, i64)>) -> (KeyRecord, RowFacts),
     ) -> KeyRecord {
         let written = self.root.write(key, make);
         if let Some((separator, right)) = written.split {
@@ -209,17 +211,14 @@ impl Index {
     /// `Break` ends the walk.
     pub(crate) fn walk<'t>(
         &'t self,
-        range: KeyRange<'_>,
+        range: KeyRange<'t>,
         at: i64,
         direction: Direction,
-        mut visit: impl FnMut(&'t [u8], KeyRecord) -> ControlFlow<()>,
+        mut visit: impl FnMut(SplitKey<'t>, KeyRecord) -> ControlFlow<()>,
     ) {
         if let KeyRange::Single(key) = range {
-            let leaf = self.leaf_of(key);
-            if let Ok(place) = leaf.keys.search(key)
-                && let Some(record) = leaf.at(place, at)
-            {
-                let _ended = visit(leaf.keys.get(place), record);
+            if let Some(record) = self.get(key, at) {
+                let _ended = visit(key.into(), record);
             }
         } else if let Some(bounds) = Bounds::of(range) {
             let _ended = self.root.walk(bounds, at, direction, &mut visit);
@@ -326,7 +325,7 @@ impl Node {
     fn write(
         &mut self,
         key: &[u8],
-        make: impl FnOnce(Option<&KeyRecord>) -> (KeyRecord, RowFacts),
+        make: impl FnOnce(Option<(&KeyRecord, i64)>) -> (KeyRecord, RowFacts),
     ) -> Written {
         match self {
             Node::Leaf(leaf) => {
@@ -362,7 +361,7 @@ impl Node {
         }
         let len = leaf.len();
         // If keys are written in order, the left leaf stays full.
-        let at_end = leaf.keys.get(len - 1) == key;
+        let at_end = leaf.keys.get(len - 1) == key.into();
         let at = if at_end { len - 1 } else { len / 2 };
         let leaf = Arc::get_mut(leaf).expect("a leaf that has just grown is not shared");
         let right = leaf.split_off(at);
@@ -411,7 +410,7 @@ impl Node {
         bounds: Bounds<'_>,
         at: i64,
         direction: Direction,
-        visit: &mut impl FnMut(&'t [u8], KeyRecord) -> ControlFlow<()>,
+        visit: &mut impl FnMut(SplitKey<'t>, KeyRecord) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
         match self {
             Node::Leaf(leaf) => {
@@ -517,8 +516,8 @@ impl Node {
 }
 
 /// Returns the shortest key that is above `left` and not above `right`.
-fn separator(left: &[u8], right: &[u8]) -> Vec<u8> {
-    right[..=common(left, right)].to_vec()
+fn separator(left: SplitKey<'_>, right: SplitKey<'_>) -> Vec<u8> {
+    right.bytes().take(left.common(right) + 1).collect()
 }
 
 /// Makes room for `needed` more elements. If this must allocate, it allocates for only `spare`

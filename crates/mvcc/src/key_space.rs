@@ -6,9 +6,9 @@ mod load;
 mod resume;
 mod small_rows;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::channel;
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -88,6 +88,32 @@ impl KeySpace {
         options: KeySpaceOptions,
         visit: &mut dyn FnMut(Attachment<'_>),
     ) -> Result<(Self, Flusher), Error> {
+        let (space, flusher) = Self::load(backend, options)?;
+        let index = &space.index;
+        index.attached(|key, lease| visit(Attachment { key, lease }));
+        Ok((space, flusher))
+    }
+
+    /// Visits the keys that are attached to a lease, with several threads if there are many. Each
+    /// visits a range of keys in order, with a state of its own. Returns these states in the order
+    /// of the ranges.
+    pub fn attachments<T: Default + Send>(
+        &self,
+        visit: impl Fn(&mut T, Attachment<'_>) + Sync,
+    ) -> Vec<T> {
+        let visit = |state: &mut T, key: &[u8], lease| visit(state, Attachment { key, lease });
+        self.index.attached_in_parts(visit)
+    }
+
+    /// Like [`KeySpace::open`], for a caller that needs no attached keys, or gets them from
+    /// [`KeySpace::attachments`].
+    ///
+    /// # Errors
+    /// Those of [`KeySpace::open`].
+    pub fn load(
+        backend: Arc<dyn Backend>,
+        options: KeySpaceOptions,
+    ) -> Result<(Self, Flusher), Error> {
         let read_txn = backend.read_txn()?;
         let marks = Marks::read(&*read_txn)?;
         let more = || backend.read_txn();
@@ -101,7 +127,6 @@ impl KeySpace {
             other => (load::load(&*read_txn, Some(&more))?, other.err()),
         };
         drop(read_txn);
-        index.attached(|key, lease| visit(Attachment { key, lease }));
 
         let compacted = marks.scheduled.max(marks.finished);
         let revision = newest.max(compacted).max(1);
@@ -113,6 +138,7 @@ impl KeySpace {
             revision,
             compacted,
             flushed: revision,
+            lent_names: OnceLock::new(),
         };
         let (to_flusher, messages) = channel();
         let (signal, signals) = channel();
@@ -373,6 +399,7 @@ impl KeySpace {
             revision: self.revision,
             compacted: self.compacted,
             flushed: self.flushed,
+            lent_names: OnceLock::new(),
         }
     }
 

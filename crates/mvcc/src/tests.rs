@@ -4,6 +4,7 @@ mod checkpoints;
 mod compression;
 mod deletes;
 mod full_disk;
+mod generate;
 mod hashes;
 mod measure;
 mod model;

@@ -43,22 +43,30 @@ impl View {
 
     /// Returns the children of a prefix in order: the longer prefixes that end at the next `/`, and
     /// the keys that have none. Deleted keys count until they are compacted. O(log n) each.
-    pub fn children(&self, prefix: &[u8]) -> impl Iterator<Item = (&[u8], Usage)> {
+    pub fn usage_by_child(&self, prefix: &[u8]) -> impl Iterator<Item = (Vec<u8>, Usage)> {
         let (mut low, high, len) = (Some(prefix.to_vec()), end_of(prefix), prefix.len());
         std::iter::from_fn(move || {
-            let key = self
-                .index
-                .first_key(range(low.as_deref()?, high.as_deref()))?;
+            let rest = range(low.as_deref()?, high.as_deref());
+            let mut key = self.index.first_key(rest)?.to_vec();
             // A slash at the beginning of a key belongs to its first name.
             let mut rest = key.iter().skip(len.max(1));
             let Some(slash) = rest.position(|byte| *byte == b'/') else {
-                low = Some([key, &[0]].concat());
-                return Some((key, self.usage(KeyRange::Single(key))));
+                low = Some([&key[..], &[0]].concat());
+                let usage = self.usage(KeyRange::Single(&key));
+                return Some((key, usage));
             };
-            let child = &key[..=len.max(1) + slash];
-            low = end_of(child);
-            Some((child, self.usage_below(child)))
+            key.truncate(len.max(1) + slash + 1);
+            low = end_of(&key);
+            let usage = self.usage_below(&key);
+            Some((key, usage))
         })
+    }
+
+    /// Like [`View::usage_by_child`], with names that stay in memory as long as the view.
+    pub fn children(&self, prefix: &[u8]) -> impl Iterator<Item = (&[u8], Usage)> {
+        let names = self.lent_names.get_or_init(Box::default);
+        let children = self.usage_by_child(prefix);
+        children.map(|(name, usage)| (&names[names.push(name)][..], usage))
     }
 }
 

@@ -5,7 +5,7 @@ pub(crate) mod hashes;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::Sender;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -30,6 +30,8 @@ pub struct View {
     pub(crate) revision: i64,
     pub(crate) compacted: i64,
     pub(crate) flushed: i64,
+    /// The names that `View::children` has lent out.
+    pub(crate) lent_names: OnceLock<Box<boxcar::Vec<Vec<u8>>>>,
 }
 
 impl View {
@@ -63,6 +65,11 @@ impl View {
     /// Returns how many keys of the range exist now. O(log n).
     pub fn count(&self, range: KeyRange<'_>) -> u64 {
         self.index.count(range, self.revision)
+    }
+
+    /// Returns the lease of a key, from the index; 0 if it has none or does not exist.
+    pub fn lease(&self, key: &[u8]) -> i64 {
+        self.index.lease(key)
     }
 
     /// Returns the bytes of memory that the index takes. This visits the whole index.

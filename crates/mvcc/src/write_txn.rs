@@ -23,6 +23,8 @@ use crate::{Error, KeyRange, KeySpace, RangeResult, Revision, WorkLimit};
 pub struct WriteTxn<'s> {
     space: &'s mut KeySpace,
     changes: Vec<Change>,
+    /// For each change that has replaced a row with a lease: its place, and that lease.
+    replaced_leases: Vec<(usize, i64)>,
     scratch: Vec<u8>,
 }
 
@@ -52,6 +54,7 @@ impl<'s> WriteTxn<'s> {
         Self {
             space,
             changes: Vec::new(),
+            replaced_leases: Vec::new(),
             scratch: Vec::new(),
         }
     }
@@ -76,6 +79,19 @@ impl<'s> WriteTxn<'s> {
             mod_revision: record.main,
             version: record.version,
         })
+    }
+
+    /// Returns the lease of a key, including the transaction's own changes; 0 for none. This only
+    /// reads the index.
+    pub fn lease(&self, key: &[u8]) -> i64 {
+        self.space.index.lease(key)
+    }
+
+    /// Returns the keys that had a lease when they were written or deleted, each with that lease,
+    /// in the order of the changes since the last call.
+    pub fn take_replaced_leases(&mut self) -> impl ExactSizeIterator<Item = (Bytes, i64)> {
+        let replaced = self.replaced_leases.drain(..);
+        replaced.map(|(place, lease)| (self.changes[place].key(), lease))
     }
 
     /// Returns the newest row of a key as an encoded `mvccpb.KeyValue`, including the transaction's
@@ -168,8 +184,9 @@ impl<'s> WriteTxn<'s> {
             });
             result?;
         }
+        let mut buffer = Vec::new();
         before.walk(range, i64::MAX, Direction::Up, |key, _| {
-            self.change(ChangeKind::Delete, key, &[], 0);
+            self.change(ChangeKind::Delete, key.joined(&mut buffer), &[], 0);
             deleted.count += 1;
             ControlFlow::Continue(())
         });
@@ -201,7 +218,10 @@ impl<'s> WriteTxn<'s> {
         };
         let mut row = Bytes::new();
         let record = self.space.index.write(key, |newest| {
-            let record = write.record(newest);
+            let replaced = newest.map(|(_, lease)| (self.changes.len(), lease));
+            self.replaced_leases
+                .extend(replaced.filter(|(_, lease)| *lease != 0));
+            let record = write.record(newest.map(|(record, _)| record));
             row = self.space.arena.encode(&KeyValue {
                 key,
                 create_revision: record.create,

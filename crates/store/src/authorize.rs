@@ -107,11 +107,11 @@ pub fn attached_keys(
     let Some(lease) = leases.get(id) else {
         return Ok(());
     };
-    if lease.keys().len() == 0 || requester.check_root().is_ok() {
+    if lease.key_count() == 0 || requester.check_root().is_ok() {
         return Ok(());
     }
     // A lease can have thousands of keys, and a transaction thousands of puts with it.
-    requester.check_each(access, |low| lease.first_key_from(low).map(|key| &key[..]))
+    requester.check_each_found(access, |low| lease.keys_from(low).next())
 }
 
 fn put(requester: &Requester<'_>, leases: &Leases, request: &PutRequest) -> Result<(), Error> {

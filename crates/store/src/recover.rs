@@ -2,10 +2,11 @@
 //! and after a snapshot, and checks each row.
 
 use bytes::Bytes;
-use ferrod_lease::{Grant, LeaseId, Leases, Ttl};
+use ferrod_lease::{Grant, LeaseId, Leases, SortedKeys, Ttl};
 use ferrod_mvcc::Attachment;
 use ferrod_mvcc::backend::{Backend, Bucket, ReadTxn};
 use ferrod_proto::leasepb;
+use foldhash::HashMap;
 use prost::Message;
 use serde::{Deserialize, Serialize};
 
@@ -40,23 +41,58 @@ impl DowngradeRow {
     }
 }
 
-/// The lease of each key, collected while the key space is opened.
+/// The keys of each lease, collected while the key space is opened.
 #[derive(Default)]
 pub(crate) struct Attachments {
-    found: Vec<(Bytes, LeaseId)>,
+    found: HashMap<i64, SortedKeys>,
+    /// The latest leases, each with the place of its key in `keys`.
+    batch: Vec<(i64, usize, usize)>,
+    keys: Vec<u8>,
 }
+
+/// Bytes of keys that are sorted by lease together. With thousands of leases, to add each key by
+/// itself would wait for memory several times.
+const BATCH_BYTES: usize = 4 << 20;
 
 impl Attachments {
     pub(crate) fn visit(&mut self, found: Attachment<'_>) {
-        let key = Bytes::copy_from_slice(found.key);
-        self.found.push((key, LeaseId(found.lease)));
+        let start = self.keys.len();
+        self.keys.extend_from_slice(found.key);
+        self.batch.push((found.lease, start, self.keys.len()));
+        if self.keys.len() >= BATCH_BYTES {
+            self.end_batch();
+        }
+    }
+
+    fn end_batch(&mut self) {
+        self.batch.sort_unstable();
+        for of_lease in self.batch.chunk_by(|a, b| a.0 == b.0) {
+            let keys = self.found.entry(of_lease[0].0).or_default();
+            for &(_, start, end) in of_lease {
+                keys.push(&self.keys[start..end]);
+            }
+        }
+        self.batch.clear();
+        self.keys.clear();
+    }
+
+    /// Joins what was collected from consecutive ranges of keys.
+    pub(crate) fn joined(mut parts: Vec<Attachments>) -> Attachments {
+        parts.iter_mut().for_each(Attachments::end_batch);
+        let mut parts = parts.into_iter();
+        let mut all = parts.next().unwrap_or_default();
+        for (lease, keys) in parts.flat_map(|part| part.found) {
+            all.found.entry(lease).or_default().append(keys);
+        }
+        all
     }
 
     /// Reads the stored leases and attaches their keys.
     ///
     /// A revocation deletes the lease and its keys in one entry. So a key whose lease does not
     /// exist means that the store is damaged.
-    pub(crate) fn leases(self, read_txn: &dyn ReadTxn) -> Result<Leases, Error> {
+    pub(crate) fn leases(mut self, read_txn: &dyn ReadTxn) -> Result<Leases, Error> {
+        self.end_batch();
         let mut leases = Leases::new();
         for (key, value) in rows(read_txn, Bucket::Lease)? {
             let malformed = |reason: String| bad_row(Bucket::Lease, &key, reason);
@@ -65,18 +101,18 @@ impl Attachments {
                 return Err(malformed(format!("the row is of lease {:x}", row.id)));
             }
             let grant = grant_of(&row).map_err(|e| malformed(e.to_string()))?;
+            let keys = self.found.remove(&row.id).unwrap_or_default();
             leases
-                .restore(grant)
+                .restore_with_keys(grant, keys)
                 .map_err(|e| malformed(e.to_string()))?;
         }
-        for (key, lease) in self.found {
-            let attached = leases.attach(key.clone(), lease);
-            attached.map_err(|e| Error::Malformed {
-                what: format!("lease {:x} of key {}", lease.0, key.escape_ascii()),
-                reason: e.to_string(),
-            })?;
+        match self.found.iter().min_by_key(|(id, _)| **id) {
+            Some((id, keys)) => Err(Error::Malformed {
+                what: format!("lease {id:x} of key {}", keys.last().escape_ascii()),
+                reason: ferrod_lease::Error::NotFound(LeaseId(*id)).to_string(),
+            }),
+            None => Ok(leases),
         }
-        Ok(leases)
     }
 }
 

@@ -79,10 +79,9 @@ impl Store {
     ) -> Result<(Store, Flusher), Error> {
         // This comes first, because all other rows may have a new format.
         let level = ClusterLevel::stored(&*backend.read_txn().map_err(Error::Storage)?)?;
-        let mut attachments = Attachments::default();
-        let mut visit = |found: ferrod_mvcc::Attachment<'_>| attachments.visit(found);
-        let opened = KeySpace::open(backend.clone(), options, &mut visit);
+        let opened = KeySpace::load(backend.clone(), options);
         let (keyspace, flusher) = opened.map_err(Error::Storage)?;
+        let attachments = Attachments::joined(keyspace.attachments(Attachments::visit));
         let read_txn = backend.read_txn().map_err(Error::Storage)?;
         let leases = attachments.leases(&*read_txn)?;
         let cluster = recover::cluster(&*read_txn)?;

@@ -89,6 +89,19 @@ pub fn run(reader: &mut Reader, request: &TxnRequest) -> Result<Option<Excess>, 
     }
 }
 
+/// Reads the rows that a transaction would read if it were applied now, and no others, so that they
+/// are in memory when it is. Errors are left to the log.
+pub fn fetch_rows(reader: &mut Reader, request: &TxnRequest) {
+    let view = reader.view();
+    let mut trial = Trial {
+        rows: ReadView::new(reader, &view),
+        response: ResponseBudget::new(Recipient::Waiting),
+        kept_bytes: 0,
+    };
+    let _left_to_the_log = txn::choose(&mut trial.rows, request)
+        .and_then(|path| trial.branch(path.ops(request), Some(&path)));
+}
+
 struct Trial<'r> {
     rows: ReadView<'r>,
     /// Counts the rows of the branches that are chosen now.

@@ -317,7 +317,7 @@ impl Recorder {
             digest.add(&lease.ttl().seconds().to_le_bytes());
             let left = lease.checkpoint().map_or(0, Ttl::seconds);
             digest.add(&left.to_le_bytes());
-            lease.keys().for_each(|key| digest.add(key));
+            lease.keys_from(b"").for_each(|key| digest.add(&key));
         }
         for (id, member) in &self.cluster.load().members.present {
             digest.add(&id.to_le_bytes());

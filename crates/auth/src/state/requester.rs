@@ -81,8 +81,21 @@ impl<'s> Requester<'s> {
         access: KeyAccess,
         first_from: impl Fn(&[u8]) -> Option<&'k [u8]>,
     ) -> Result<(), Error> {
+        self.check_each_found(access, first_from)
+    }
+
+    /// Like [`Requester::check_each`], with keys of any type.
+    ///
+    /// # Errors
+    /// Those of [`Requester::check_keys`].
+    pub fn check_each_found<K: AsRef<[u8]>>(
+        &self,
+        access: KeyAccess,
+        first_from: impl Fn(&[u8]) -> Option<K>,
+    ) -> Result<(), Error> {
         let mut next = first_from(b"");
-        while let Some(key) = next {
+        while let Some(found) = next {
+            let key = found.as_ref();
             self.check_keys(access, key, b"")?;
             let account = self.account.filter(|account| !account.is_root());
             let end = account.and_then(|account| account.keys(access).end_of_range_with(key));

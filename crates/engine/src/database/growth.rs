@@ -73,17 +73,17 @@ fn survey(view: &View) -> Survey {
     /// Longer prefixes count for their parents.
     const PREFIX_BYTES_MAX: usize = 256;
     let total = view.usage_below(b"").bytes();
-    let (mut survey, mut open) = (Survey::new(), vec![(&b""[..], total, 0)]);
+    let (mut survey, mut open) = (Survey::new(), vec![(Vec::new(), total, 0)]);
     while let Some((prefix, mut own, depth)) = open.pop() {
         let count = if depth < DEPTH_MAX { CHILDREN_MAX } else { 0 };
-        for (child, usage) in view.children(prefix).take(count) {
+        for (child, usage) in view.usage_by_child(&prefix).take(count) {
             let is_directory = child.ends_with(b"/") && child.len() > prefix.len().max(1);
             if is_directory && child.len() <= PREFIX_BYTES_MAX && usage.bytes() >= total / 100 {
                 own -= usage.bytes();
                 open.push((child, usage.bytes(), depth + 1));
             }
         }
-        survey.insert(prefix.to_vec(), own);
+        survey.insert(prefix, own);
     }
     survey
 }

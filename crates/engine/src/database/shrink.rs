@@ -11,6 +11,10 @@ use crate::engine::Engine;
 
 /// Less free space is not worth a copy.
 const FREE_BYTES_MIN: u64 = 32 << 20;
+/// With a small quota, this fraction of it is.
+const QUOTA_SHARE: u64 = 64;
+/// More than the few commits after a copy leave free.
+const FREE_BYTES_FLOOR: u64 = 256 << 10;
 /// Sizes that are looked at during the wait.
 const SAMPLES: u32 = 20;
 const FAILURE_PAUSE: Duration = Duration::from_secs(600);
@@ -19,6 +23,14 @@ const FAILURE_PAUSE: Duration = Duration::from_secs(600);
 /// and the ups and downs between two compactions cause no copy. The second member waits twice as long,
 /// and so on, so that they do not all copy at once. Runs until it is dropped.
 pub async fn shrink(engine: Arc<Engine>, wait: Duration) {
+    let share = engine.limits.quota_bytes.map(|quota| quota / QUOTA_SHARE);
+    let free_min = share.map_or(FREE_BYTES_MIN, |share| {
+        share.clamp(FREE_BYTES_FLOOR, FREE_BYTES_MIN)
+    });
+    let is_sparse = |sizes: Sizes| {
+        let free = sizes.allocated_bytes.saturating_sub(sizes.used_bytes);
+        free >= sizes.used_bytes.max(free_min)
+    };
     let mut sparse_samples = 0;
     loop {
         tokio::time::sleep((wait / SAMPLES).max(Duration::from_millis(10))).await;
@@ -49,11 +61,6 @@ pub async fn shrink(engine: Arc<Engine>, wait: Duration) {
             tokio::time::sleep(FAILURE_PAUSE).await;
         }
     }
-}
-
-fn is_sparse(sizes: Sizes) -> bool {
-    let free = sizes.allocated_bytes.saturating_sub(sizes.used_bytes);
-    free >= sizes.used_bytes.max(FREE_BYTES_MIN)
 }
 
 /// Copies the database into a packed file. This blocks, and the member serves meanwhile.

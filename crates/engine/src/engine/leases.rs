@@ -323,7 +323,7 @@ impl Engine {
             seconds,
             granted: lease.ttl().seconds(),
             keys: if keys {
-                lease.keys().cloned().collect()
+                lease.keys_from(b"").collect()
             } else {
                 Vec::new()
             },

@@ -129,14 +129,14 @@ impl Engine {
 
     /// The dated leases of keys that are about to be written.
     pub fn dated_leases_of(&self, written: &[WrittenKeys]) -> BTreeSet<LeaseId> {
-        let leases = self.leases.read();
+        let (view, leases) = (self.views.load(), self.leases.read());
         let mut found = BTreeSet::new();
         for written in written {
             match written {
-                WrittenKeys::One(key) => found.extend(leases.lease_of(key)),
+                WrittenKeys::One(key) => found.extend([LeaseId(view.lease(key))]),
                 WrittenKeys::Prefix(prefix) => {
                     let below = leases.iter().filter(|(_, lease)| {
-                        let first = lease.first_key_from(prefix);
+                        let first = lease.keys_from(prefix).next();
                         first.is_some_and(|key| key.starts_with(prefix))
                     });
                     found.extend(below.map(|(id, _)| id));
@@ -158,7 +158,7 @@ impl Engine {
         }
         ids.retain(|id| {
             let leases = self.leases.read();
-            leases.get(*id).is_some_and(|lease| lease.keys().len() == 0)
+            leases.get(*id).is_some_and(|lease| lease.key_count() == 0)
         });
         if ids.is_empty() {
             return;

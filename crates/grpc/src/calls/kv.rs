@@ -7,6 +7,7 @@ use ferrod_framing::PREFIX_BYTES;
 use ferrod_metrics::Operation;
 use ferrod_mvcc::{RangeResult, Reader, RowRef};
 use ferrod_proto::ApiError;
+use ferrod_proto::etcdserverpb::request_op::Request as Op;
 use ferrod_proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
 };
@@ -102,8 +103,11 @@ pub(super) async fn put(call: &Call, request: PutRequest) -> Result<Response<Rep
         .make_room(put_cost(&request), &worker.completions)
         .await?;
     validate::put(&request).map_err(status::of)?;
+    // These are boxed, so that they take no space in the future of each put.
+    if (request.prev_kv || request.ignore_value) && call.is_cold() {
+        Box::pin(call.fetch_rows_of(Op::RequestPut(request.clone()))).await;
+    }
     if request.prev_kv {
-        // Boxed, so that it takes no space in the future of each put.
         return Box::pin(call.propose_for_rows(request)).await;
     }
     reply::message(&call.propose(request).await?)
@@ -114,6 +118,9 @@ pub(super) async fn delete_range(
     request: DeleteRangeRequest,
 ) -> Result<Response<ReplyBody>, Status> {
     validate::delete_range(&request).map_err(status::of)?;
+    if request.prev_kv && call.is_cold() {
+        Box::pin(call.fetch_rows_of(Op::RequestDeleteRange(request.clone()))).await;
+    }
     call.propose_for_rows(request).await
 }
 
@@ -128,6 +135,8 @@ pub(super) async fn txn(call: &Call, request: TxnRequest) -> Result<Response<Rep
     if kind == TxnKind::Write {
         if trial::is_needed(&request) {
             Box::pin(call.try_txn(&request)).await?;
+        } else if call.is_cold() {
+            Box::pin(call.fetch_rows(request.clone())).await;
         }
         return call.propose_for_rows(request).await;
     }

@@ -50,16 +50,17 @@ fn largest_children(view: &View, prefix: &[u8], count: usize) -> (Vec<PrefixUsag
     if count == 0 {
         return (Vec::new(), false);
     }
-    let (mut children, mut largest) = (view.children(prefix), BinaryHeap::new());
-    for (name, usage) in children.by_ref().take(VISITED_MAX) {
+    let (mut children, mut largest) = (view.usage_by_child(prefix), BinaryHeap::new());
+    for (mut name, usage) in children.by_ref().take(VISITED_MAX) {
+        name.truncate(NAME_BYTES_MAX);
+        name.shrink_to_fit();
         largest.push((Reverse(usage.bytes()), name, usage));
         if largest.len() > count {
             largest.pop();
         }
     }
-    let cut = |name: &[u8], usage| of(&name[..name.len().min(NAME_BYTES_MAX)], usage);
     let largest = largest.into_sorted_vec().into_iter();
-    let largest = largest.map(|(_, name, usage)| cut(name, usage));
+    let largest = largest.map(|(_, name, usage)| of(&name, usage));
     (largest.collect(), children.next().is_some())
 }
 

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use ferrod_mvcc::{Reader, WorkLimit};
-use ferrod_proto::etcdserverpb::TxnRequest;
+use ferrod_proto::etcdserverpb::{RequestOp, TxnRequest, request_op};
 use ferrod_replica::ResponseMeter;
 use ferrod_store::trial::{self, Excess};
 use ferrod_store::{Answer, authorize};
@@ -65,6 +65,40 @@ impl Call {
             self.try_on_newest_view(&request).await?;
         }
         Ok(())
+    }
+
+    /// Whether a write should [fetch its rows](Call::fetch_rows) first.
+    pub(super) fn is_cold(&self) -> bool {
+        self.worker.engine.views.is_cold()
+    }
+
+    /// Brings the rows that a write will read into memory. Then only this call waits for the disk,
+    /// and not all later writes behind the thread that applies it.
+    pub(super) async fn fetch_rows(&self, request: TxnRequest) {
+        let (worker, engine) = (&self.worker, &self.worker.engine);
+        let is_allowed = {
+            let cluster = engine.cluster.load();
+            let user = cluster.auth.requester(&self.user);
+            authorize::txn(&user, &engine.leases.read(), &request).is_ok()
+        };
+        if !is_allowed {
+            return;
+        }
+        let fetch = move |reader: &mut Reader| trial::fetch_rows(reader, &request);
+        let short = WorkLimit::of(SHORT_READ_BYTES).in_memory();
+        if worker.read(|reader| reader.within(short, &fetch)).is_none() {
+            // The write reads by itself what is missing then.
+            let _fetched = worker.long_reads.read_cold(&self.limits, fetch).await;
+        }
+    }
+
+    /// As [`Call::fetch_rows`], for a write that is no transaction.
+    pub(super) async fn fetch_rows_of(&self, op: request_op::Request) {
+        let txn = TxnRequest {
+            success: vec![RequestOp { request: Some(op) }],
+            ..TxnRequest::default()
+        };
+        self.fetch_rows(txn).await;
     }
 
     async fn try_on_newest_view(&self, request: &Arc<TxnRequest>) -> Result<(), Status> {

@@ -108,6 +108,24 @@ impl LongReads {
             .await
     }
 
+    /// As [`LongReads::read`], but only in the queue for short reads of a cold database, and not at
+    /// all if the client must first read earlier responses.
+    ///
+    /// # Errors
+    /// `server stopped`.
+    pub(crate) async fn read_cold<R: Send + 'static>(
+        &self,
+        limits: &ConnectionLimits,
+        read: impl Fn(&mut Reader) -> R + Send + Sync + 'static,
+    ) -> Result<Option<R>, RequestError> {
+        let has_room = limits.unsent_of_others.has_room(Headroom::Little)
+            && limits.unsent.has_room(Headroom::Much);
+        match has_room {
+            true => self.read_in(COLD..LIMITED, limits, read).await,
+            false => Ok(None),
+        }
+    }
+
     fn first_queue(&self) -> usize {
         if self.views.is_cold() { COLD } else { LIMITED }
     }

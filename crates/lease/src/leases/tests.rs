@@ -110,6 +110,7 @@ fn check(leases: &Leases, model: &Model) {
     expected.sort_by_key(|grant| grant.id);
     assert_eq!(leases.grants_after(None).collect::<Vec<_>>(), expected);
     for (id, lease) in leases.iter() {
+        assert!(lease.keys_from(b"").eq(model.keys_of(id.0)));
         assert_eq!(
             lease.keys().cloned().collect::<Vec<_>>(),
             model.keys_of(id.0)
@@ -173,9 +174,9 @@ fn a_burst_of_leases_leaves_no_memory_behind() {
     }
     assert!(leases.is_empty());
     assert!(
-        leases.by_key.capacity() <= 1024,
+        leases.by_key.0.get().unwrap().capacity() <= 1024,
         "room for {}",
-        leases.by_key.capacity()
+        leases.by_key.0.get().unwrap().capacity()
     );
 }
 
@@ -197,4 +198,27 @@ fn slices_continue_after_the_last_id() {
         seen.extend(slice.iter().map(|id| id.0));
     }
     assert_eq!(seen, [i64::MIN, -1, 0, 5, i64::MAX]);
+}
+
+#[test]
+fn copies_of_the_keys_are_only_made_for_callers_that_need_them() {
+    let (mut leases, ttl) = (Leases::new(), Ttl::new(5, 0).unwrap());
+    let [first, second] = [LeaseId(1), LeaseId(2)];
+    leases.grant(first, ttl).unwrap();
+    leases.add_key(b"a", first).unwrap();
+    leases.add_key(b"b", first).unwrap();
+    assert!(leases.remove_key(b"b", first) && !leases.remove_key(b"a", second));
+    assert!(leases.by_key.0.get().is_none());
+    assert!(leases.get(first).unwrap().whole_keys.0.get().is_none());
+
+    assert_eq!(leases.lease_of(b"a"), Some(first));
+    let mut keys = SortedKeys::default();
+    keys.push(b"c");
+    let grant = Grant {
+        id: second,
+        ttl,
+        checkpoint: None,
+    };
+    leases.restore_with_keys(grant, keys).unwrap();
+    assert_eq!(leases.lease_of(b"c"), Some(second));
 }

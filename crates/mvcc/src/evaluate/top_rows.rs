@@ -4,12 +4,12 @@
 use std::cmp::Ordering;
 
 use super::sort_value::SortValue;
-use crate::index::KeyRecord;
+use crate::index::{KeyRecord, SplitKey};
 use crate::query::{RangeQuery, SortOrder, SortTarget};
 
 /// A key that was fetched, with its value if the order depends on values.
 pub(super) struct Fetched<'a> {
-    pub(super) key: &'a [u8],
+    pub(super) key: SplitKey<'a>,
     pub(super) record: KeyRecord,
     pub(super) value: SortValue<'a>,
 }
@@ -80,7 +80,7 @@ impl<'a> TopRows<'a> {
 
 fn compare(target: SortTarget, a: &Fetched<'_>, b: &Fetched<'_>) -> Ordering {
     match target {
-        SortTarget::Key => a.key.cmp(b.key),
+        SortTarget::Key => a.key.cmp(&b.key),
         SortTarget::Version => a.record.version.cmp(&b.record.version),
         SortTarget::Create => a.record.create.cmp(&b.record.create),
         SortTarget::Mod => a.record.main.cmp(&b.record.main),
@@ -115,7 +115,7 @@ mod tests {
                 let mut top = TopRows::new(&query);
                 for (at, key) in keys.iter().enumerate() {
                     top.offer(Fetched {
-                        key,
+                        key: key[..].into(),
                         record: record(revision(at)),
                         value: SortValue::NONE,
                     });
@@ -127,7 +127,10 @@ mod tests {
                     _ => all.sort_by_key(|at| revision(*at)),
                 }
                 let (rows, more) = top.finish();
-                let want = all.iter().take(limit as usize).map(|at| &keys[*at][..]);
+                let want = all
+                    .iter()
+                    .take(limit as usize)
+                    .map(|at| keys[*at][..].into());
                 assert!(rows.iter().map(|row| row.key).eq(want), "{order:?} {limit}");
                 assert_eq!(more, limit < 10_000);
             }

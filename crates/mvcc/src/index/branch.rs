@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::leaf::{Leaf, NODE_BYTES_MAX};
 use super::packed_keys::PackedKeys;
-use super::{Node, SubtreeTotals};
+use super::{Node, SplitKey, SubtreeTotals};
 
 /// A branch with more children is split. This number is small, because copying a branch changes the
 /// reference count of each child.
@@ -154,7 +154,7 @@ impl Branch {
             && self.separators.byte_len() + right.separators.byte_len() <= NODE_BYTES_MAX
     }
 
-    fn join(&self, between: &[u8], right: &Branch) -> Branch {
+    fn join(&self, between: SplitKey<'_>, right: &Branch) -> Branch {
         Branch {
             separators: self.separators.joined(Some(between), &right.separators),
             children: [self.children.as_slice(), &right.children].concat(),

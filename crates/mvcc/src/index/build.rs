@@ -9,7 +9,7 @@ use super::branch::{Branch, Child};
 use super::leaf::Leaf;
 use super::packed_keys::PackedKeys;
 use super::run::{Cursor, Run};
-use super::{Index, KeyRecord, Node, RowFacts, separator};
+use super::{Index, KeyRecord, Node, RowFacts, SplitKey, separator};
 
 /// Keys in a new leaf and children of a new branch: they are nearly full, with some room to grow.
 const LEAF_KEYS: usize = super::leaf::LEAF_KEYS_MAX * 7 / 8;
@@ -20,6 +20,15 @@ const CHILDREN: usize = super::branch::CHILDREN_MAX * 7 / 8;
 pub(crate) const ALONE_MAX: usize = 1 << 15;
 
 impl Index {
+    /// Returns an index with the keys of these builders, each of which must be above those of the
+    /// one before.
+    pub(crate) fn from_parts(parts: impl Iterator<Item = IndexBuilder>) -> Index {
+        let leaves = parts.flat_map(IndexBuilder::into_leaves);
+        Index {
+            root: grow(leaves.collect()),
+        }
+    }
+
     /// Returns an index with the records of this one and the newer ones in `runs`, which must be
     /// sorted.
     pub(crate) fn merged(&self, runs: &[Run]) -> Index {
@@ -51,9 +60,11 @@ impl Index {
         let mut leaves = IndexBuilder::default();
         let mut old = OldKeys::new(self, low);
         let mut news: Vec<Cursor<'_>> = runs.iter().map(|run| run.cursor(low)).collect();
+        let mut buffer = Vec::new();
         loop {
+            let old_key = old.key().map(|key| key.joined(&mut buffer));
             let heads = news.iter().filter_map(|new| new.item());
-            let heads = heads.map(|(key, _)| key).chain(old.key());
+            let heads = heads.map(|(key, _)| key).chain(old_key);
             let Some(key) = heads
                 .min()
                 .filter(|key| high.is_none_or(|high| *key < high))
@@ -61,7 +72,7 @@ impl Index {
                 return leaves.into_leaves();
             };
             leaves.begin(key);
-            if old.key() == Some(key) {
+            if old_key == Some(key) {
                 let facts = old.facts();
                 old.records().for_each(|record| leaves.add(record, facts));
                 old.advance();
@@ -106,7 +117,7 @@ impl<'i> OldKeys<'i> {
         index.root.collect_leaves(&mut leaves);
         let before = leaves.partition_point(|leaf| {
             let last = leaf.len().checked_sub(1).map(|last| leaf.keys.get(last));
-            last.is_none_or(|last| last < low)
+            last.is_none_or(|last| last < low.into())
         });
         let mut old = Self {
             leaves: leaves.split_off(before).into_iter(),
@@ -120,7 +131,7 @@ impl<'i> OldKeys<'i> {
         old
     }
 
-    fn key(&self) -> Option<&'i [u8]> {
+    fn key(&self) -> Option<SplitKey<'i>> {
         self.leaf.map(|leaf| leaf.keys.get(self.place))
     }
 
@@ -203,12 +214,6 @@ impl IndexBuilder {
         self.ends.clear();
     }
 
-    pub(crate) fn finish(self) -> Index {
-        Index {
-            root: grow(self.into_leaves()),
-        }
-    }
-
     fn into_leaves(mut self) -> Vec<BuiltNode> {
         if !self.ends.is_empty() {
             self.close();
@@ -242,7 +247,7 @@ fn grow(mut nodes: Vec<BuiltNode>) -> Node {
 fn branch(below: Vec<BuiltNode>) -> BuiltNode {
     let separators: Vec<Vec<u8>> = below
         .windows(2)
-        .map(|pair| separator(&pair[0].high, &pair[1].low))
+        .map(|pair| separator(pair[0].high[..].into(), pair[1].low[..].into()))
         .collect();
     let keys = separators.iter().map(Vec::as_slice);
     let (mut low, mut high) = (Vec::new(), Vec::new());

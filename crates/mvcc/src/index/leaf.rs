@@ -7,7 +7,7 @@ use super::older::OlderRecords;
 use super::packed_keys::PackedKeys;
 use super::record::{KeyRecord, RowFacts};
 use super::sparse::Sparse;
-use super::{SubtreeTotals, reserve};
+use super::{SplitKey, SubtreeTotals, reserve};
 use crate::RecordKey;
 
 /// A leaf with more keys is split.
@@ -25,12 +25,13 @@ pub(crate) struct Leaf {
     older: OlderRecords,
     /// None is empty.
     histories: Sparse<Arc<KeyHistory>>,
-    /// The leases of the newest records.
-    leases: Sparse<i64>,
+    /// The leases of the newest records, as bytes, which need no padding.
+    leases: Sparse<[u8; 8]>,
 }
 
-/// The newest record of a key: 40 bytes.
+/// The newest record of a key: 36 bytes.
 #[derive(Debug, Clone, Copy)]
+#[repr(Rust, packed(4))]
 struct KeyEntry {
     newest: KeyRecord,
     checksum: u32,
@@ -49,15 +50,15 @@ impl Leaf {
         self.entries.len()
     }
 
-    pub(crate) fn newest(&self, place: usize) -> &KeyRecord {
-        &self.entries[place].newest
+    pub(crate) fn newest(&self, place: usize) -> KeyRecord {
+        self.entries[place].newest
     }
 
     /// Returns the record that a read of the key at `at` sees.
     pub(crate) fn at(&self, place: usize, at: i64) -> Option<KeyRecord> {
-        let entry = &self.entries[place];
-        let record = if entry.newest.main <= at {
-            entry.newest
+        let newest = self.newest(place);
+        let record = if newest.main <= at {
+            newest
         } else {
             let in_history = || self.histories.get(place)?.at(at).copied();
             self.older.at(place, at).or_else(in_history)?
@@ -71,27 +72,30 @@ impl Leaf {
         let history = history.flat_map(|history| history.iter().copied());
         history
             .chain(self.older.of(place))
-            .chain([*self.newest(place)])
+            .chain([self.newest(place)])
     }
 
     /// Returns the facts of the row of a key's newest record.
     pub(crate) fn facts(&self, place: usize) -> RowFacts {
         RowFacts {
             checksum: self.entries[place].checksum,
-            lease: self.leases.get(place).copied().unwrap_or(0),
+            lease: self
+                .leases
+                .get(place)
+                .map_or(0, |id| i64::from_ne_bytes(*id)),
         }
     }
 
     /// Returns the keys that are attached to a lease, with it.
-    pub(crate) fn attached(&self) -> impl Iterator<Item = (&[u8], i64)> {
+    pub(crate) fn attached(&self) -> impl Iterator<Item = (SplitKey<'_>, i64)> {
         let leases = self.leases.iter();
-        leases.map(|(place, lease)| (self.keys.get(place), *lease))
+        leases.map(|(place, lease)| (self.keys.get(place), i64::from_ne_bytes(*lease)))
     }
 
     pub(crate) fn entry_totals(&self, place: usize) -> SubtreeTotals {
         let entry = &self.entries[place];
         let (history, older) = (self.histories.get(place), self.older.of(place));
-        let live = u64::from(!entry.newest.is_tombstone());
+        let live = u64::from(!self.newest(place).is_tombstone());
         let stale = live == 0 || history.is_some() || older.len() > 0;
         let newest_bytes = u64::from(entry.newest.bytes);
         let older_bytes: u64 = older.map(|record| u64::from(record.bytes)).sum();
@@ -113,12 +117,12 @@ impl Leaf {
     pub(crate) fn write(
         leaf: &mut Arc<Leaf>,
         key: &[u8],
-        make: impl FnOnce(Option<&KeyRecord>) -> (KeyRecord, RowFacts),
+        make: impl FnOnce(Option<(&KeyRecord, i64)>) -> (KeyRecord, RowFacts),
     ) -> (KeyRecord, SubtreeTotals, SubtreeTotals) {
         match leaf.keys.search(key) {
             Ok(place) => {
                 let before = leaf.entry_totals(place);
-                let (record, facts) = make(Some(leaf.newest(place)));
+                let (record, facts) = make(Some((&leaf.newest(place), leaf.facts(place).lease)));
                 let leaf = Leaf::own(leaf, 0);
                 leaf.push(place, record, facts);
                 (record, before, leaf.entry_totals(place))
@@ -158,7 +162,7 @@ impl Leaf {
     fn set_lease(&mut self, place: usize, lease: i64) {
         match lease {
             0 => self.leases.unset(place),
-            _ => *self.leases.entry(place) = lease,
+            _ => *self.leases.entry(place) = lease.to_ne_bytes(),
         }
     }
 
@@ -173,9 +177,11 @@ impl Leaf {
 
     /// Adds a record to a key, newer than all of its others.
     pub(crate) fn push(&mut self, place: usize, record: KeyRecord, facts: RowFacts) {
-        let entry = &mut self.entries[place];
-        let before = std::mem::replace(&mut entry.newest, record);
-        entry.checksum = facts.checksum;
+        let before = self.newest(place);
+        self.entries[place] = KeyEntry {
+            newest: record,
+            checksum: facts.checksum,
+        };
         self.set_lease(place, facts.lease);
         if let Some(records) = self.older.push(place, before) {
             let history = Arc::make_mut(self.histories.entry(place));
@@ -274,7 +280,7 @@ impl Leaf {
         let compacted = compacted + i64::from(is_tombstone_dropped());
         let history = self.histories.get(place).map(Arc::as_ref);
         let in_history = history.map_or(0, |history| history.count_below(compacted));
-        let later = || self.older.of(place).chain([*self.newest(place)]);
+        let later = || self.older.of(place).chain([self.newest(place)]);
         let below = in_history + later().take_while(|record| record.main < compacted).count();
         let Some(last) = below.checked_sub(1) else {
             return 0;

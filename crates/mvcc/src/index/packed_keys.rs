@@ -2,7 +2,7 @@
 //! reads few cache lines.
 //!
 //! ```text
-//! common prefix  |  for each key: head, 4 bytes; end, 4 bytes  |  the keys, one after the other
+//! common prefix  |  for each key: head, 4 bytes; end, 4 bytes  |  the keys without the prefix
 //! ```
 //!
 //! The common prefix is first because a search begins with it. A head consists of the next bytes of
@@ -13,6 +13,8 @@
 use std::cmp::Ordering;
 use std::iter::once;
 use std::sync::Arc;
+
+use super::SplitKey;
 
 /// Sorted keys. This never changes: each change makes a new copy.
 #[derive(Debug, Clone, Default)]
@@ -28,24 +30,28 @@ const SLOT: usize = HEAD + 4;
 
 impl PackedKeys {
     /// Packs keys, which must be sorted.
-    pub(crate) fn of<'k>(keys: impl Iterator<Item = &'k [u8]> + Clone) -> Self {
+    pub(crate) fn of<'k>(keys: impl Iterator<Item = impl Into<SplitKey<'k>>> + Clone) -> Self {
         let (mut len, mut bytes) = (0, 0);
-        let (mut first, mut last): (&[u8], &[u8]) = (&[], &[]);
-        for key in keys.clone() {
-            first = if len == 0 { key } else { first };
-            last = key;
+        let mut ends: Option<(SplitKey<'_>, SplitKey<'_>)> = None;
+        for key in keys.clone().map(Into::into) {
+            ends = Some((ends.map_or(key, |(first, _)| first), key));
             len += 1;
             bytes += key.len();
         }
-        let prefix_len = common(first, last);
-        let mut data = Vec::with_capacity(prefix_len + len * SLOT + bytes);
-        data.extend_from_slice(&first[..prefix_len]);
-        let mut end = 0;
-        for key in keys.clone() {
-            end += key.len();
-            put_slot(&mut data, head(&key[prefix_len..]), end);
+        let Some((first, last)) = ends else {
+            return Self::default();
+        };
+        let prefix_len = first.common(last);
+        let base = prefix_len + len * SLOT;
+        let mut data = Vec::with_capacity(base + bytes - len * prefix_len);
+        data.extend(first.bytes().take(prefix_len));
+        data.resize(base, 0);
+        for (i, key) in keys.map(Into::into).enumerate() {
+            let start = data.len();
+            key.append_from(prefix_len, &mut data);
+            let slot = slot(head(&data[start..]), data.len() - base);
+            data[prefix_len + i * SLOT..][..SLOT].copy_from_slice(&slot);
         }
-        keys.for_each(|key| data.extend_from_slice(key));
         Self {
             data: data.into(),
             len: len as u32,
@@ -57,19 +63,31 @@ impl PackedKeys {
         self.len as usize
     }
 
-    /// Returns the total number of bytes of all keys.
+    /// Returns the total number of bytes of all keys, each with the prefix. So a key that shortens
+    /// the prefix cannot make a node much larger than this.
     pub(crate) fn byte_len(&self) -> usize {
-        self.data.len() - self.base()
+        self.data.len() - self.base() + self.len() * self.prefix().len()
     }
 
-    pub(crate) fn get(&self, i: usize) -> &[u8] {
+    pub(crate) fn get(&self, i: usize) -> SplitKey<'_> {
+        SplitKey {
+            prefix: self.prefix(),
+            rest: self.rest(i),
+        }
+    }
+
+    fn prefix(&self) -> &[u8] {
+        &self.data[..self.prefix_len as usize]
+    }
+
+    fn rest(&self, i: usize) -> &[u8] {
         let base = self.base();
         &self.data[base + self.start(i)..base + self.end(i)]
     }
 
     /// Returns the place of the key, or the place at which to insert it.
     pub(crate) fn search(&self, key: &[u8]) -> Result<usize, usize> {
-        let prefix = &self.data[..self.prefix_len as usize];
+        let prefix = self.prefix();
         let begin = &key[..key.len().min(prefix.len())];
         match begin.cmp(prefix) {
             Ordering::Less => return Err(0),
@@ -81,7 +99,7 @@ impl PackedKeys {
         let (mut low, mut high) = (0, self.len());
         while low < high {
             let middle = low.midpoint(high);
-            let whole = || self.get(middle)[prefix.len()..].cmp(rest);
+            let whole = || self.rest(middle).cmp(rest);
             match self.head(middle).cmp(&rest_head).then_with(whole) {
                 Ordering::Less => low = middle + 1,
                 Ordering::Equal => return Ok(middle),
@@ -94,23 +112,20 @@ impl PackedKeys {
     /// Returns a copy with one more key at this place.
     pub(crate) fn inserted(&self, i: usize, key: &[u8]) -> Self {
         let prefix_len = self.prefix_len as usize;
-        if self.len == 0 || common(self.get(0), key) < prefix_len {
-            return Self::of(
-                self.iter(0..i)
-                    .chain(once(key))
-                    .chain(self.iter(i..self.len())),
-            );
-        }
+        let Some(rest) = key.strip_prefix(self.prefix()).filter(|_| self.len > 0) else {
+            let (before, after) = (self.iter(0..i), self.iter(i..self.len()));
+            return Self::of(before.chain(once(key.into())).chain(after));
+        };
         let (prefix_and_slots, bytes) = self.data.split_at(self.base());
         let start = self.start(i);
-        let mut data = Vec::with_capacity(self.data.len() + SLOT + key.len());
+        let mut data = Vec::with_capacity(self.data.len() + SLOT + rest.len());
         data.extend_from_slice(&prefix_and_slots[..prefix_len + i * SLOT]);
-        put_slot(&mut data, head(&key[prefix_len..]), start + key.len());
+        data.extend_from_slice(&slot(head(rest), start + rest.len()));
         for later in i..self.len() {
-            put_slot(&mut data, self.head(later), self.end(later) + key.len());
+            data.extend_from_slice(&slot(self.head(later), self.end(later) + rest.len()));
         }
         data.extend_from_slice(&bytes[..start]);
-        data.extend_from_slice(key);
+        data.extend_from_slice(rest);
         data.extend_from_slice(&bytes[start..]);
         Self {
             data: data.into(),
@@ -130,7 +145,7 @@ impl PackedKeys {
     }
 
     /// Returns these keys, followed by `between` and by the keys of `right`.
-    pub(crate) fn joined(&self, between: Option<&[u8]>, right: &Self) -> Self {
+    pub(crate) fn joined(&self, between: Option<SplitKey<'_>>, right: &Self) -> Self {
         let (left, right) = (self.iter(0..self.len()), right.iter(0..right.len()));
         Self::of(left.chain(between).chain(right))
     }
@@ -139,7 +154,7 @@ impl PackedKeys {
         self.data.len() + 2 * size_of::<usize>()
     }
 
-    fn iter(&self, range: std::ops::Range<usize>) -> impl Iterator<Item = &[u8]> + Clone {
+    fn iter(&self, range: std::ops::Range<usize>) -> impl Iterator<Item = SplitKey<'_>> + Clone {
         range.map(|i| self.get(i))
     }
 
@@ -167,10 +182,9 @@ impl PackedKeys {
     }
 }
 
-fn put_slot(data: &mut Vec<u8>, head: u32, end: usize) {
+fn slot(head: u32, end: usize) -> [u8; SLOT] {
     let end = u32::try_from(end).expect("a node splits long before 4 GiB of keys");
-    data.extend_from_slice(&head.to_le_bytes());
-    data.extend_from_slice(&end.to_le_bytes());
+    (u64::from(end) << 32 | u64::from(head)).to_le_bytes()
 }
 
 /// Returns the first bytes as a number that sorts like them.
@@ -192,8 +206,8 @@ pub(crate) fn common(a: &[u8], b: &[u8]) -> usize {
 mod tests {
     use super::*;
 
-    fn all(keys: &PackedKeys) -> Vec<&[u8]> {
-        keys.iter(0..keys.len()).collect()
+    fn all(keys: &PackedKeys) -> Vec<Vec<u8>> {
+        keys.iter(0..keys.len()).map(SplitKey::to_vec).collect()
     }
 
     fn of(keys: &[&[u8]]) -> PackedKeys {
@@ -212,11 +226,9 @@ mod tests {
         assert_eq!((keys.search(b"mm"), keys.search(b"n")), (Ok(3), Err(4)));
 
         let (left, right) = (keys.sliced(0..2), keys.sliced(2..5));
-        assert_eq!(
-            (all(&left), all(&right)),
-            (vec![&b""[..], b"a"], vec![&b"m"[..], b"mm", b"zz"])
-        );
-        let joined = left.joined(Some(b"l"), &right.removed(1));
+        assert_eq!(all(&left), [&b""[..], b"a"]);
+        assert_eq!(all(&right), [&b"m"[..], b"mm", b"zz"]);
+        let joined = left.joined(Some(b"l"[..].into()), &right.removed(1));
         assert_eq!(all(&joined), [&b""[..], b"a", b"l", b"m", b"zz"]);
         assert_eq!(joined.byte_len(), 5);
     }

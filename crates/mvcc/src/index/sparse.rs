@@ -4,7 +4,7 @@
 #[derive(Debug, Clone)]
 pub(crate) struct Sparse<T> {
     /// Sorted by place.
-    list: Vec<(u32, T)>,
+    list: Vec<(u8, T)>,
 }
 
 impl<T> Default for Sparse<T> {
@@ -24,8 +24,9 @@ impl<T: Clone> Sparse<T> {
         T: Default,
     {
         let at = self.search(place).unwrap_or_else(|at| {
-            super::reserve(&mut self.list, 1, 4);
-            self.list.insert(at, (place as u32, T::default()));
+            let spare = (self.list.len() / 2).max(4);
+            super::reserve(&mut self.list, 1, spare);
+            self.list.insert(at, (narrow(place), T::default()));
             at
         });
         &mut self.list[at].1
@@ -38,7 +39,9 @@ impl<T: Clone> Sparse<T> {
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (usize, &T)> {
-        self.list.iter().map(|(at, value)| (*at as usize, value))
+        self.list
+            .iter()
+            .map(|(at, value)| (usize::from(*at), value))
     }
 
     /// Moves the following keys by one place, to make room for a new key.
@@ -57,7 +60,7 @@ impl<T: Clone> Sparse<T> {
     /// Removes the values of the keys from a place on, and returns them.
     pub(crate) fn split_off(&mut self, place: usize) -> Self {
         let mut list = self.list.split_off(self.start(place));
-        list.iter_mut().for_each(|(at, _)| *at -= place as u32);
+        list.iter_mut().for_each(|(at, _)| *at -= narrow(place));
         self.shrink();
         Self { list }
     }
@@ -66,7 +69,7 @@ impl<T: Clone> Sparse<T> {
     /// left leaf.
     pub(crate) fn joined(&self, len: usize, right: &Self) -> Self {
         let moved = right.list.iter().cloned();
-        let moved = moved.map(|(at, value)| (at + len as u32, value));
+        let moved = moved.map(|(at, value)| (at + narrow(len), value));
         Self {
             list: self.list.iter().cloned().chain(moved).collect(),
         }
@@ -77,15 +80,19 @@ impl<T: Clone> Sparse<T> {
     }
 
     pub(crate) fn memory(&self) -> usize {
-        self.list.capacity() * size_of::<(u32, T)>()
+        self.list.capacity() * size_of::<(u8, T)>()
     }
 
     fn search(&self, place: usize) -> Result<usize, usize> {
         self.list
-            .binary_search_by_key(&(place as u32), |(at, _)| *at)
+            .binary_search_by_key(&narrow(place), |(at, _)| *at)
     }
 
     fn start(&self, place: usize) -> usize {
         self.search(place).unwrap_or_else(|at| at)
     }
+}
+
+fn narrow(place: usize) -> u8 {
+    u8::try_from(place).expect("a leaf has far fewer than 256 keys")
 }

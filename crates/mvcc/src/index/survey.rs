@@ -1,7 +1,9 @@
 //! What the index can tell of the rows without reading them: sizes, leases, and recent changes.
 
+use std::num::NonZero;
+
 use super::leaf::Leaf;
-use super::{Bounds, Index, KeyRecord, Node, RowFacts, SubtreeTotals};
+use super::{Bounds, Index, KeyRecord, Node, RowFacts, SplitKey, SubtreeTotals, join};
 use crate::KeyRange;
 
 impl Index {
@@ -19,7 +21,7 @@ impl Index {
     }
 
     /// Returns the first key of a range that has records, even if it is deleted.
-    pub(crate) fn first_key(&self, range: KeyRange<'_>) -> Option<&[u8]> {
+    pub(crate) fn first_key(&self, range: KeyRange<'_>) -> Option<SplitKey<'_>> {
         self.root.first_key(Bounds::of(range)?)
     }
 
@@ -27,15 +29,56 @@ impl Index {
     pub(crate) fn newest(&self, key: &[u8]) -> Option<(KeyRecord, RowFacts)> {
         let leaf = self.leaf_of(key);
         let place = leaf.keys.search(key).ok()?;
-        Some((*leaf.newest(place), leaf.facts(place)))
+        Some((leaf.newest(place), leaf.facts(place)))
+    }
+
+    /// Returns the lease of a key; 0 if it has none or does not exist.
+    pub(crate) fn lease(&self, key: &[u8]) -> i64 {
+        self.newest(key).map_or(0, |(_, facts)| facts.lease)
     }
 
     /// Visits the keys that are attached to a lease, in order.
-    pub(crate) fn attached(&self, mut visit: impl FnMut(&[u8], i64)) {
+    pub(crate) fn attached(&self, visit: impl FnMut(&[u8], i64)) {
+        visit_attached(&self.leaves_with_leases(), visit);
+    }
+
+    /// Like [`Index::attached`], with several threads if there are many keys. Each visits a range of
+    /// them with a state of its own. Returns these states in the order of the ranges.
+    pub(crate) fn attached_in_parts<T: Default + Send>(
+        &self,
+        visit: impl Fn(&mut T, &[u8], i64) + Sync,
+    ) -> Vec<T> {
+        /// Fewer leaves are not worth a thread.
+        const LEAVES_MIN: usize = 256;
+        const THREADS_MAX: usize = 4;
+        let leaves = self.leaves_with_leases();
+        let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
+        let len = leaves.len().div_ceil(threads.min(THREADS_MAX));
+        let collect = |part: &[&Leaf]| {
+            let mut state = T::default();
+            visit_attached(part, |key, lease| visit(&mut state, key, lease));
+            state
+        };
+        std::thread::scope(|scope| {
+            let mut parts = leaves.chunks(len.max(LEAVES_MIN));
+            let first = parts.next();
+            let start = |part| {
+                let thread = std::thread::Builder::new();
+                (part, thread.spawn_scoped(scope, move || collect(part)))
+            };
+            let started: Vec<_> = parts.map(start).collect();
+            // Where no thread can be started, this one does the work.
+            let others = started.into_iter();
+            let others = others.map(|(part, thread)| thread.map_or_else(|_| collect(part), join));
+            first.map(collect).into_iter().chain(others).collect()
+        })
+    }
+
+    fn leaves_with_leases(&self) -> Vec<&Leaf> {
         let mut leaves = Vec::new();
         self.root.collect_leaves(&mut leaves);
-        let attached = leaves.into_iter().flat_map(Leaf::attached);
-        attached.for_each(|(key, lease)| visit(key, lease));
+        leaves.retain(|leaf| leaf.attached().next().is_some());
+        leaves
     }
 
     /// Visits the keys that have changed after the main revision `after`, in order, with their
@@ -45,7 +88,7 @@ impl Index {
         after: i64,
         mut visit: impl FnMut(&[u8], &[KeyRecord], RowFacts) -> Result<(), E>,
     ) -> Result<(), E> {
-        let (mut nodes, mut records) = (vec![&self.root], Vec::new());
+        let (mut nodes, mut records, mut buffer) = (vec![&self.root], Vec::new(), Vec::new());
         while let Some(node) = nodes.pop() {
             match node {
                 Node::Branch(branch) => {
@@ -56,13 +99,20 @@ impl Index {
                     for place in (0..leaf.len()).filter(|&place| leaf.newest(place).main > after) {
                         records.clear();
                         records.extend(leaf.records(place).filter(|record| record.main > after));
-                        visit(leaf.keys.get(place), &records, leaf.facts(place))?;
+                        let key = leaf.keys.get(place).joined(&mut buffer);
+                        visit(key, &records, leaf.facts(place))?;
                     }
                 }
             }
         }
         Ok(())
     }
+}
+
+fn visit_attached(leaves: &[&Leaf], mut visit: impl FnMut(&[u8], i64)) {
+    let attached = leaves.iter().flat_map(|leaf| leaf.attached());
+    let mut buffer = Vec::new();
+    attached.for_each(|(key, lease)| visit(key.joined(&mut buffer), lease));
 }
 
 impl Node {
@@ -82,7 +132,7 @@ impl Node {
         }
     }
 
-    fn first_key(&self, bounds: Bounds<'_>) -> Option<&[u8]> {
+    fn first_key(&self, bounds: Bounds<'_>) -> Option<SplitKey<'_>> {
         match self {
             Node::Leaf(leaf) => bounds.places(leaf).next().map(|place| leaf.keys.get(place)),
             Node::Branch(branch) => {

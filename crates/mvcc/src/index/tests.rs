@@ -50,7 +50,7 @@ fn check(index: &Index, model: &Model, range: KeyRange<'_>, at: i64) {
     }
 }
 
-fn check_structure(node: &Node, low: Option<&[u8]>, high: Option<&[u8]>) {
+fn check_structure(node: &Node, low: Option<SplitKey<'_>>, high: Option<SplitKey<'_>>) {
     match node {
         Node::Leaf(leaf) => {
             assert_eq!(leaf.keys.len(), leaf.len());
@@ -235,7 +235,7 @@ fn everything_deleted_and_compacted_leaves_an_empty_tree() {
 }
 
 #[test]
-fn a_key_written_once_takes_about_fifty_bytes_and_itself() {
+fn a_key_written_once_takes_about_fifty_bytes_and_what_its_neighbours_lack() {
     let mut index = Index::default();
     let mut rng = SmallRng::seed_from_u64(1);
     for main in 0..50_000 {
@@ -244,7 +244,7 @@ fn a_key_written_once_takes_about_fifty_bytes_and_itself() {
     }
     let per_key = index.memory() / 50_000;
     assert!(
-        (65..85).contains(&per_key),
+        (50..65).contains(&per_key),
         "{per_key} bytes with a key of 25"
     );
 }
@@ -301,6 +301,11 @@ fn a_merged_index_is_the_one_that_was_written() {
 
 impl Index {
     fn write_empty(&mut self, key: &[u8], write: IndexWrite) -> KeyRecord {
-        self.write(key, |newest| (write.record(newest), RowFacts::default()))
+        self.write(key, |newest| {
+            (
+                write.record(newest.map(|(record, _)| record)),
+                RowFacts::default(),
+            )
+        })
     }
 }

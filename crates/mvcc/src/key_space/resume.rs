@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use super::load::{Loaded, index_entry};
 use crate::backend::{Bucket, ReadTxn, SideFiles};
 use crate::checkpoint::{self, Chain};
-use crate::index::{Index, IndexBuilder};
+use crate::index::Index;
 use crate::meta::Marks;
 use crate::revision::encode_revision;
 use crate::{RecordKey, Revision};
@@ -51,18 +51,12 @@ fn resume(
     if !(compacted..=newest).contains(&chain.revision()) {
         return Ok(None);
     }
-    let mut builder = IndexBuilder::default();
-    let (base, mut records) = (chain.base(), 0);
-    let base_compacted = checkpoint::read(files, base, |key, of_key, facts| {
-        builder.begin(key);
-        of_key.iter().for_each(|record| builder.add(*record, facts));
-        records += of_key.len() as u64;
-    })?;
+    let base = checkpoint::read_base(files, chain.base(), chain.base_bytes)?;
     // Rows that the base lacks would never be deleted.
-    if base_compacted > marks.finished {
+    if base.compacted > marks.finished {
         return Ok(None);
     }
-    let mut index = builder.finish();
+    let (mut index, mut records) = (base.index, base.records);
     for delta in chain.deltas() {
         checkpoint::read(files, *delta, |key, of_key, facts| {
             for record in of_key {

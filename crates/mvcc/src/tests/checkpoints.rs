@@ -176,3 +176,29 @@ fn a_checkpoint_waits_until_its_rows_are_durable() {
     store.flusher.flush().unwrap();
     assert!(store.checkpointer.step().unwrap());
 }
+
+/// Several threads build the index from a large base, and visit the keys of leases.
+#[test]
+fn a_large_base_is_read_in_parts() {
+    const KEYS: u32 = 20_000;
+    let key = |number: u32| [&number.to_be_bytes()[..], &[7; 120]].concat();
+    let lease = |number: u32| i64::from(number % 7 + 1);
+    let mut store = Store::open(Memory::new());
+    let mut txn = store.space.write();
+    (0..KEYS).for_each(|number| txn.put(&key(number), b"", lease(number)));
+    txn.commit();
+    store.settle();
+    assert!(store.checkpointer.step().unwrap());
+    let files = store.backend.side_files().unwrap().list().unwrap();
+    assert!(files[0].1 > 2 << 20, "{files:?}");
+
+    let space = store.restarted().space;
+    assert!(space.views().shared.has_resumed);
+    let parts = space.attachments(|found: &mut Vec<_>, attachment| {
+        found.push((attachment.key.to_vec(), attachment.lease));
+    });
+    let expected = (0..KEYS).map(|number| (key(number), lease(number)));
+    assert!(parts.into_iter().flatten().eq(expected));
+    let view = space.views().load();
+    assert!((0..KEYS).all(|number| view.lease(&key(number)) == lease(number)));
+}

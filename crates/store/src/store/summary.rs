@@ -135,7 +135,7 @@ fn of_leases(leases: &Leases) -> u32 {
     let mut sum = Checksum::default();
     for (id, lease) in leases.iter() {
         sum.add(id.0.to_be_bytes());
-        sum.add((lease.keys().len() as u64).to_be_bytes());
+        sum.add((lease.key_count() as u64).to_be_bytes());
     }
     sum.0
 }

@@ -16,7 +16,9 @@ mod users;
 use std::fmt::Write as _;
 
 use expect_test::expect_file;
-use session::Session;
+use ferrod_proto::etcdserverpb::internal_raft_request::Request;
+use ferrod_proto::etcdserverpb::{LeaseGrantRequest, PutRequest, TxnRequest};
+use session::{Entry, Session};
 
 /// Runs a script and returns it with the responses of the store.
 fn run(script: &str) -> String {
@@ -83,6 +85,30 @@ fn compaction() {
 #[test]
 fn leases() {
     check("leases.txt");
+}
+
+/// A start collects the keys of leases in batches and parts.
+#[test]
+fn many_attached_keys_are_found_after_a_restart() {
+    let mut session = Session::new();
+    for id in 1..=3 {
+        let grant = LeaseGrantRequest { id, ttl: 100 };
+        session.apply(Entry::request(Request::LeaseGrant(grant)));
+    }
+    for number in 0..9000 {
+        let put = PutRequest {
+            key: format!("{number:0500}").into(),
+            lease: number % 3 + 1,
+            ..PutRequest::default()
+        };
+        session.store.apply(Request::Put(put).into()).unwrap();
+    }
+    session.apply(Entry::request(Request::Txn(TxnRequest::default())));
+    let before = session.store.leases().read().clone();
+    assert!(before.iter().all(|(_, lease)| lease.key_count() == 3000));
+    session.flush();
+    session.reopen();
+    assert!(*session.store.leases().read() == before);
 }
 
 #[test]

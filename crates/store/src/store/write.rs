@@ -1,7 +1,6 @@
 //! Puts, deletes and transactions. Everything is checked before the first write, because a write
 //! transaction cannot be rolled back.
 
-use bytes::Bytes;
 use ferrod_lease::LeaseId;
 use ferrod_mvcc::{
     Changes, Error as MvccError, KeyRange, RangeQuery, RangeResult, WorkLimit, WriteTxn,
@@ -162,10 +161,7 @@ impl Write<'_> {
             false => None,
         };
         let lease = if request.ignore_lease {
-            self.leases
-                .read()
-                .lease_of(&request.key)
-                .map_or(0, |lease| lease.0)
+            self.txn.lease(&request.key)
         } else {
             request.lease
         };
@@ -191,16 +187,21 @@ impl Write<'_> {
         })
     }
 
+    /// Moves a key that was just written to its lease.
     fn attach(&mut self, key: &[u8], lease: i64) -> Result<(), Error> {
-        if lease == 0 {
-            self.leases.write().detach(key);
+        let replaced = self.txn.take_replaced_leases().next();
+        let previous = replaced.map_or(0, |(_, previous)| previous);
+        if previous == lease {
             return Ok(());
         }
-        // A copy, because the lease index would otherwise keep the whole request in memory.
-        let attached = self
-            .leases
-            .write()
-            .attach(Bytes::copy_from_slice(key), LeaseId(lease));
+        let mut leases = self.leases.write();
+        if previous != 0 {
+            leases.remove_key(key, LeaseId(previous));
+        }
+        if lease == 0 {
+            return Ok(());
+        }
+        let attached = leases.add_key(key, LeaseId(lease));
         attached.map_err(|_| ferrod_proto::ApiError::LeaseNotFound.into())
     }
 
@@ -239,15 +240,15 @@ impl Write<'_> {
     /// Deletes the keys in a range, and returns their number.
     pub(super) fn delete(&mut self, range: KeyRange<'_>) -> Result<i64, Error> {
         self.operations.deletes += 1;
-        let before = self.txn.changes().len();
         let deleted = self
             .txn
             .delete_range(range, false)
             .map_err(Error::Storage)?;
-        let mut leases = self.leases.write();
-        if !leases.is_empty() {
-            for change in &self.txn.changes()[before..] {
-                leases.detach(&change.key());
+        let replaced = self.txn.take_replaced_leases();
+        if replaced.len() > 0 {
+            let mut leases = self.leases.write();
+            for (key, lease) in replaced {
+                leases.remove_key(&key, LeaseId(lease));
             }
         }
         Ok(deleted.count)

@@ -1,7 +1,7 @@
 //! The rows of responses are bounded, and have no effect on the state. covers: U-13
 
 use ferrod_mvcc::WorkLimit;
-use ferrod_proto::etcdserverpb::compare::CompareTarget;
+use ferrod_proto::etcdserverpb::compare::{CompareTarget, TargetUnion};
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::request_op::Request as Op;
 use ferrod_proto::etcdserverpb::{
@@ -248,4 +248,36 @@ fn the_usual_transactions_need_no_trial() {
         ..txn([Op::RequestPut(put("k")), first_of_queue])
     };
     assert!(!trial::is_needed(&lock));
+}
+
+/// The write of an apiserver needs the old value only if it has lost the race.
+#[test]
+fn only_the_rows_of_the_chosen_branch_are_fetched() {
+    let mut session = filled(1, 1000);
+    session.flush();
+    session.reopen();
+    session.backend.set_cold(true);
+    let mut reader = session.store.keyspace().views().reader();
+    let mut waits = |revision, prev_kv| {
+        let request = TxnRequest {
+            compare: vec![Compare {
+                key: "k0".into(),
+                target: CompareTarget::Mod as i32,
+                target_union: Some(TargetUnion::ModRevision(revision)),
+                ..Compare::default()
+            }],
+            failure: txn([range("k0", "")]).success,
+            ..txn([Op::RequestPut(PutRequest {
+                prev_kv,
+                ..put("k0")
+            })])
+        };
+        let limit = WorkLimit::of(MIB as u64).in_memory();
+        let fetched = reader.within(limit, |reader| trial::fetch_rows(reader, &request));
+        fetched.is_none()
+    };
+    assert_eq!(
+        [waits(2, false), waits(1, false), waits(2, true)],
+        [false, true, true]
+    );
 }

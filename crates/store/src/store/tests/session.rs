@@ -51,7 +51,7 @@ impl Entry {
 }
 
 pub(super) struct Session {
-    backend: Arc<Memory>,
+    pub(super) backend: Arc<Memory>,
     pub(super) store: Store,
     flusher: Flusher,
     index: u64,
