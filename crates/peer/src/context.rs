@@ -102,10 +102,15 @@ impl Timeouts {
         }
     }
 
-    /// Interval of pings on a connection.
+    /// Interval in which a connection is checked for signs of life, and gives them while it is busy.
     pub(crate) fn ping(&self) -> Duration {
         self.heartbeat
             .clamp(Duration::from_millis(100), Duration::from_secs(1))
+    }
+
+    /// Interval of pings on a connection. They are most of what idle members do.
+    pub(crate) fn pings_apart(&self, lane: Lane) -> Duration {
+        (self.silence(lane) / 5).max(self.ping())
     }
 
     /// Time after which an attempt to connect counts as failed, though it goes on. An election

@@ -166,7 +166,7 @@ impl PeerLink {
     /// Handles replies until the connection ends, and returns the reason.
     async fn receive(&mut self, accepted: &mut Accepted) -> LinkError {
         let pace = self.context.timeouts;
-        let (ping, silence) = (pace.ping(), pace.silence(self.lane));
+        let (ping, silence) = (pace.pings_apart(self.lane), pace.silence(self.lane));
         let intake = Intake {
             context: self.context.clone(),
             peer: self.peer.clone(),

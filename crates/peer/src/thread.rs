@@ -36,6 +36,8 @@ use super::received::{CountingStream, ReceivedBytes};
 use super::service::PeerService;
 use super::snapshot::{SchedulerCommand, SnapshotScheduler};
 
+/// With the usual 16 KiB, each such part of entries or of a snapshot would be a system call.
+const FRAME_BYTES_MAX: u32 = 256 << 10;
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(100);
 /// Number of heartbeats within which a removed leader learns that the others know about its
@@ -320,6 +322,7 @@ pub(crate) fn serve_connection(
     tolerate_resets(&mut http.http2());
     http.http2()
         .timer(TokioTimer::new())
+        .max_frame_size(FRAME_BYTES_MAX)
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES);
     let answer = service_fn(move |request| answer(request));

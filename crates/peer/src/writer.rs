@@ -53,7 +53,7 @@ impl LinkWriter {
     ) -> LinkWriter {
         let sent = &context.metrics.network.peer_sent_bytes_total;
         let sent = sent.get(&peer.id.to_string());
-        let mut ticks = tokio::time::interval(context.timeouts.ping());
+        let mut ticks = tokio::time::interval(context.timeouts.pings_apart(lane));
         // Missed pings are not made up for, because they would load a slow link.
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         LinkWriter {

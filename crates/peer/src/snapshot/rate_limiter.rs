@@ -15,6 +15,8 @@ const GROWTH_WINDOWS: f64 = 20.0;
 const GROWTH_FACTOR: f64 = 2.0;
 /// Entries in a second from which on the lowest limit holds. Below, it grows in proportion.
 const FULL_LOAD: f64 = 5000.0;
+/// A timer would make a shorter wait much longer, so it is added to the next one.
+const WAIT_MIN: Duration = Duration::from_millis(4);
 
 /// Counters of the work of this member.
 #[derive(Debug, Clone, Copy, Default)]
@@ -63,7 +65,11 @@ impl RateLimiter {
         let allowed = self.bytes_per_second * (FULL_LOAD / self.load).max(1.0);
         let rate = allowed.max(GROWTH_FACTOR * self.growth);
         self.due = self.due.max(now) + Duration::from_secs_f64(bytes as f64 / rate);
-        wait
+        if wait < WAIT_MIN {
+            Duration::ZERO
+        } else {
+            wait
+        }
     }
 
     /// At the end of each window, decides whether clients write, and updates the growth of the log.
@@ -114,6 +120,13 @@ mod tests {
             Duration::ZERO
         );
         assert_eq!(limiter.wait(100, applied(500_000), SECOND * 60), SECOND);
+    }
+
+    #[test]
+    fn short_waits_add_up() {
+        let mut limiter = RateLimiter::new(1000);
+        let waits = [(); 6].map(|()| limiter.wait(1, applied(0), SECOND).as_millis());
+        assert_eq!(waits, [0, 0, 0, 0, 4, 5]);
     }
 
     #[test]
