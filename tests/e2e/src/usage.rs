@@ -62,6 +62,11 @@ pub fn is_counted_for_administrators(ferrod: &Path, ferroctl: &Path) -> Result<(
         let [rows, errors] = [&output.stdout, &output.stderr].map(|o| String::from_utf8_lossy(o));
         ensure!(rows.contains("127.0.0.1") && errors.contains("Failed to get the callers"));
         ensure!(!output.status.success());
+        let text = ctl(&["top", &down])?;
+        let missing = format!("No callers from {}.", stopped.setup(0).endpoint());
+        ensure!(text.contains(&missing) && !text.contains("quit"), "{text}");
+        ensure!(ctl(&["top", "-w=json"]).is_err());
+        ensure!(ctl(&["usage", "--hex", "/registry/"])?.contains(r"\x2f\x1b\x5b"));
         let text = ctl(&["usage", "/registry/"])?;
         ensure!(
             text.contains("/registry/pods/") && !text.contains('\x1b'),

@@ -23,6 +23,7 @@ use super::endpoint::endpoints;
 use crate::Error;
 use crate::cli::Top;
 use crate::interrupt::Interrupt;
+use crate::print::Format;
 use crate::session::{Session, Settings};
 use callers::{CallerRates, Reports};
 use sample::{MemberRates, Sample};
@@ -39,6 +40,14 @@ const REPORT: Rect = Rect::new(0, 0, 160, 40);
 pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), Error> {
     if !args.words.is_empty() {
         return Err(Error::bad_arguments("top takes no arguments"));
+    }
+    if !matches!(
+        session.offline_style()?.format,
+        Format::Simple | Format::Table
+    ) {
+        let text =
+            "top only draws tables; for other formats, see usage --callers and endpoint status";
+        return Err(Error::bad_arguments(text));
     }
     let settings = Arc::new(session.settings(&[])?.discovered().await?);
     let endpoints = endpoints(&settings, args.cluster || settings.cluster).await?;
@@ -79,6 +88,7 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
                 let (hottest, callers) = activity(&mut reports, &mut writes).await;
                 let drawn = screen.draw(|frame| {
                     view::draw(&rates, &hottest, &callers, frame.area(), frame.buffer_mut());
+                    view::draw_keys(frame.area(), frame.buffer_mut());
                 });
                 if let Err(error) = drawn {
                     break Err(error.into());

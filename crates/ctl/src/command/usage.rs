@@ -27,8 +27,8 @@ pub(super) async fn run(args: Usage, session: &mut Session<'_, '_>) -> Result<()
         let report = report.map_err(|error| reason(&error).map_or(error.into(), Error::Failed))?;
         return session.show(&PrefixRows(report), &style);
     }
-    let style = session.offline_style()?;
     let settings = session.settings(&[])?.discovered().await?;
+    let style = settings.style;
     let (mut callers, mut failed) = (Callers::default(), false);
     for endpoint in endpoints(&settings, args.cluster || settings.cluster).await? {
         let client = settings.connect_to(&endpoint).await;

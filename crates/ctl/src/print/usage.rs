@@ -32,6 +32,13 @@ fn shown(name: &Bytes) -> String {
     parts.collect()
 }
 
+fn shown_prefix(prefix: &Bytes, hex: bool) -> String {
+    match hex {
+        true => prefix.iter().map(|byte| format!("\\x{byte:02x}")).collect(),
+        false => shown(prefix),
+    }
+}
+
 /// Writes a header and rows whose first `numbers` columns are aligned to the right.
 fn write_columns(
     columns: &[&str],
@@ -52,7 +59,7 @@ fn write_columns(
 }
 
 impl PrefixRows {
-    fn rows(&self) -> impl Iterator<Item = Vec<String>> {
+    fn rows(&self, hex: bool) -> impl Iterator<Item = Vec<String>> {
         let row = |usage: &PrefixUsage, name| {
             let [live, history] = [usage.live_bytes, usage.history_bytes].map(format_size);
             vec![usage.keys.to_string(), live, history, name]
@@ -61,7 +68,7 @@ impl PrefixRows {
             .0
             .children
             .iter()
-            .map(move |child| row(child, shown(&child.prefix)));
+            .map(move |child| row(child, shown_prefix(&child.prefix, hex)));
         let sums = self.0.total.iter().flat_map(move |total| {
             let mut rest = total.clone();
             for child in &self.0.children {
@@ -78,8 +85,8 @@ impl PrefixRows {
 }
 
 impl Printable for PrefixRows {
-    fn simple(&self, _: &Style, out: &mut dyn Write) -> io::Result<()> {
-        write_columns(&PREFIX_COLUMNS, 3, self.rows(), out)
+    fn simple(&self, style: &Style, out: &mut dyn Write) -> io::Result<()> {
+        write_columns(&PREFIX_COLUMNS, 3, self.rows(style.hex), out)
     }
 
     fn json(&self, _: &Style) -> impl Serialize {
@@ -99,7 +106,7 @@ impl Printable for PrefixRows {
     }
 
     fn table(&self) -> Option<TextTable> {
-        Some(TextTable::new(&PREFIX_COLUMNS, self.rows()))
+        Some(TextTable::new(&PREFIX_COLUMNS, self.rows(false)))
     }
 
     fn complaints(&self, _: &Style) -> String {
@@ -110,8 +117,8 @@ impl Printable for PrefixRows {
 }
 
 impl CallerRows {
-    fn rows(&self) -> impl Iterator<Item = Vec<String>> {
-        self.0.iter().map(|row| {
+    fn rows(&self, hex: bool) -> impl Iterator<Item = Vec<String>> {
+        self.0.iter().map(move |row| {
             vec![
                 row.requests.to_string(),
                 row.writes.to_string(),
@@ -119,15 +126,15 @@ impl CallerRows {
                 format_size(row.sent_bytes),
                 format!("{:.1} s", row.microseconds as f64 / 1e6),
                 shown(&row.caller.clone().into()),
-                shown(&row.prefix),
+                shown_prefix(&row.prefix, hex),
             ]
         })
     }
 }
 
 impl Printable for CallerRows {
-    fn simple(&self, _: &Style, out: &mut dyn Write) -> io::Result<()> {
-        write_columns(&CALLER_COLUMNS, 5, self.rows(), out)
+    fn simple(&self, style: &Style, out: &mut dyn Write) -> io::Result<()> {
+        write_columns(&CALLER_COLUMNS, 5, self.rows(style.hex), out)
     }
 
     fn json(&self, _: &Style) -> impl Serialize {
@@ -146,6 +153,6 @@ impl Printable for CallerRows {
     }
 
     fn table(&self) -> Option<TextTable> {
-        Some(TextTable::new(&CALLER_COLUMNS, self.rows()))
+        Some(TextTable::new(&CALLER_COLUMNS, self.rows(false)))
     }
 }

@@ -15,37 +15,40 @@ use crate::session::Settings;
 
 /// The members that report their callers, with their last reports.
 pub(super) struct Reports {
-    members: Vec<(Client, Option<Callers>)>,
+    members: Vec<(String, Client, Option<Callers>)>,
+    /// The endpoints to which there is no connection.
+    unreachable: Vec<String>,
     at: Instant,
 }
 
 impl Reports {
     /// Returns `None` if no member reports to this user, like those of etcd.
     pub(super) async fn begin(settings: &Settings, endpoints: &[String]) -> Option<Reports> {
-        let mut members = Vec::new();
+        let (mut members, mut unreachable) = (Vec::new(), Vec::new());
         for endpoint in endpoints {
-            let client = timeout(TIMEOUT, settings.connect_to(endpoint)).await;
-            members.extend(
-                client
-                    .ok()
-                    .and_then(Result::ok)
-                    .map(|client| (client, None)),
-            );
+            match timeout(TIMEOUT, settings.connect_to(endpoint)).await {
+                Ok(Ok(client)) => members.push((endpoint.clone(), client, None)),
+                _ => unreachable.push(endpoint.clone()),
+            }
         }
         let at = Instant::now();
-        let mut reports = Reports { members, at };
+        let mut reports = Reports {
+            members,
+            unreachable,
+            at,
+        };
         reports.rates().await;
         reports
             .members
             .iter()
-            .any(|(_, last)| last.is_some())
+            .any(|(.., last)| last.is_some())
             .then_some(reports)
     }
 
     /// What was counted in each second since the last call.
     pub(super) async fn rates(&mut self) -> CallerRates {
         let mut asking = JoinSet::new();
-        for (at, (client, _)) in self.members.iter().enumerate() {
+        for (at, (_, client, _)) in self.members.iter().enumerate() {
             let client = client.clone();
             asking.spawn(async move {
                 (
@@ -57,7 +60,7 @@ impl Reports {
         let began = std::mem::replace(&mut self.at, Instant::now());
         let mut counted = Callers::default();
         for (at, report) in asking.join_all().await {
-            let last = &mut self.members[at].1;
+            let last = &mut self.members[at].2;
             let before = last.take();
             if let Ok(Ok(report)) = report {
                 let now = last.insert(Callers::default());
@@ -65,7 +68,10 @@ impl Reports {
                 counted.add(before.into_iter().flat_map(|before| now.since(before)));
             }
         }
+        let silent = self.members.iter().filter(|(.., last)| last.is_none());
+        let silent = silent.map(|(endpoint, ..)| endpoint);
         CallerRates {
+            missing: silent.chain(&self.unreachable).cloned().collect(),
             rows: counted.sorted(),
             seconds: (self.at - began).as_secs_f64().max(0.001),
         }
@@ -77,6 +83,8 @@ impl Reports {
 pub(super) struct CallerRates {
     pub(super) rows: Vec<CallerUsage>,
     pub(super) seconds: f64,
+    /// The endpoints that have not reported theirs.
+    pub(super) missing: Vec<String>,
 }
 
 impl CallerRates {

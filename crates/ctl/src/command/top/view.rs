@@ -5,7 +5,7 @@ use ferrod_gotext::format_size;
 use ratatui::buffer::Buffer;
 use ratatui::layout::{Alignment, Constraint, Layout, Rect};
 use ratatui::style::{Style, Stylize};
-use ratatui::text::Line;
+use ratatui::text::{Line, Span};
 use ratatui::widgets::{Cell, Row, Table, Widget};
 
 use super::callers::CallerRates;
@@ -71,9 +71,18 @@ pub(super) fn draw(
     if !callers.rows.is_empty() {
         by_caller(callers, usize::from(lower.height)).render(lower, buffer);
     }
-    Line::from("Latencies are 99th percentiles of the last second.  q: quit")
-        .dim()
-        .render(bottom, buffer);
+    let note = match callers.missing.as_slice() {
+        [] => Line::from("Latencies are 99th percentiles of the last second.").dim(),
+        missing => Line::from(format!("No callers from {}.", missing.join(", "))).red(),
+    };
+    note.render(bottom, buffer);
+}
+
+/// Names the keys of a terminal, at the end of the last line.
+pub(super) fn draw_keys(area: Rect, buffer: &mut Buffer) {
+    let [_, bottom] = Layout::vertical([Constraint::Fill(1), Constraint::Length(1)]).areas(area);
+    let keys = Line::from(Span::from(" q: quit").dim());
+    keys.right_aligned().render(bottom, buffer);
 }
 
 fn member(rates: &MemberRates) -> Row<'static> {
