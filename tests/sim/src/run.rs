@@ -285,6 +285,7 @@ impl Total {
         sum.expired += one.expired;
         sum.watch_events += one.watch_events;
         sum.flushes += one.flushes;
+        sum.shrinks += one.shrinks;
         sum.states += one.states;
         sum.hashes += one.hashes;
         sum.damages += one.damages;
@@ -306,7 +307,7 @@ impl Total {
         let speed = self.time.as_secs_f64() / took.as_secs_f64().max(1e-9);
         println!(
             "{} seeds, {} steps, {:.1} cluster-hours in {:.1} s ({speed:.0} to 1): {} troubles, {} crashes, {} elections, \
-             {} answers, {} refusals, {} unknown ({} took place), {} renewals, {} leases ran out, {} watch events, {} flushes, {} copies of a state, \
+             {} answers, {} refusals, {} unknown ({} took place), {} renewals, {} leases ran out, {} watch events, {} flushes, {} shrinks, {} copies of a state, \
              {} hashes of compactions, {} disks damaged, {} members healed, {} of them while others waited too, {} changes of members, \
              {} requests offered again after their leader was lost, {} requests of users, {} of them denied",
             self.seeds,
@@ -324,6 +325,7 @@ impl Total {
             self.counts.expired,
             self.counts.watch_events,
             self.counts.flushes,
+            self.counts.shrinks,
             self.counts.states,
             self.counts.hashes,
             self.counts.damages,

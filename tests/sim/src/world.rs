@@ -129,6 +129,7 @@ pub(super) struct Counts {
     pub(super) expired: usize,
     pub(super) watch_events: usize,
     pub(super) flushes: u64,
+    pub(super) shrinks: u64,
     pub(super) states: u64,
     /// Hashes of compactions that were compared.
     pub(super) hashes: u64,

@@ -114,14 +114,21 @@ impl Model {
     }
 
     async fn put(&mut self, client: &Client, key: Bytes, lease: Option<i64>) -> Result<()> {
+        let revision = self.revision + 1;
+        // Every other one is long enough to be compressed.
+        let value = format!("value-{revision}").repeat(1 + revision as usize % 2 * 100);
+        self.put_value(client, key, value.into(), lease.unwrap_or(0))
+            .await
+    }
+
+    async fn put_value(
+        &mut self,
+        client: &Client,
+        key: Bytes,
+        value: Bytes,
+        lease: i64,
+    ) -> Result<()> {
         self.revision += 1;
-        let (value, lease) = (
-            // Every other one is long enough to be compressed.
-            Bytes::from(
-                format!("value-{}", self.revision).repeat(1 + self.revision as usize % 2 * 100),
-            ),
-            lease.unwrap_or(0),
-        );
         let before = self.keys.get(&key);
         let row = KeyValue {
             key: key.clone(),
@@ -189,6 +196,16 @@ impl Model {
         client.user_grant_role(&name, &name).await?;
         self.users.insert(name);
         Ok(())
+    }
+
+    /// Writes a large value to the database and deletes it there again, with the whole history.
+    pub(super) async fn leave_free_space(&mut self, client: &Client) -> Result<()> {
+        let mut value = vec![0; 1 << 20];
+        fastrand::Rng::with_seed(1).fill(&mut value);
+        let key = Bytes::from("key-0");
+        self.put_value(client, key.clone(), value.into(), 0).await?;
+        self.put(client, key, None).await?;
+        self.compact(client).await
     }
 
     /// Compacts the whole history.

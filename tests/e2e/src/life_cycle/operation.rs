@@ -57,6 +57,8 @@ pub enum Operation {
     Compact,
     /// Defragments a member.
     Defragment,
+    /// A large value comes and goes, and the file of a member shrinks by itself.
+    Shrink,
     /// Enables authentication.
     AuthOn,
     /// Disables authentication.
@@ -138,7 +140,7 @@ impl Shape {
                 (self.members >= 3).then_some(self)
             }
             O::Kill | O::KillAll | O::Restart | O::Compact | O::Defragment => Some(self),
-            O::FullDisk | O::NewCertificates => Some(self),
+            O::FullDisk | O::NewCertificates | O::Shrink => Some(self),
             O::ResetConnections => (self.members > 1).then_some(self),
             O::AuthOn => (!self.has_auth).then_some(Shape {
                 has_auth: true,

@@ -44,6 +44,9 @@ impl Operator {
             .flag("--strict-reconfig-check=false")
             // A variable, because earlier releases refuse the flag.
             .variable("ETCD_INDEX_CHECKPOINT_BYTES", "1000")
+            .variable("ETCD_AUTO_DEFRAG_DELAY", "200ms")
+            // With a small quota, little free space is worth a copy.
+            .flag("--quota-backend-bytes=16777216")
             .flag("--bcrypt-cost=4")
             .behind_proxy();
         let (certificates, program) = PeerCertificates::new(&folder.join("certificates"), program)?;
@@ -164,6 +167,7 @@ impl Operator {
                 self.cluster.start_all().await
             }
             Operation::Defragment => Ok(self.client(member).await?.defragment().await.map(drop)?),
+            Operation::Shrink => self.shrink(member).await,
             Operation::Compact => {
                 let client = self.client(member).await?;
                 self.model.compact(&client).await
@@ -175,6 +179,15 @@ impl Operator {
                     .await
             }
         }
+    }
+
+    async fn shrink(&mut self, member: usize) -> Result<()> {
+        let (client, setup) = (self.client(member).await?, self.cluster.setup(member));
+        let copies = || setup.log().matches("finished defragmenting").count();
+        let before = copies();
+        self.model.leave_free_space(&client).await?;
+        let shrunk = poll(PATIENCE, async || (copies() > before).then_some(()));
+        shrunk.await.context("the file has not shrunk")
     }
 
     pub(super) async fn client(&self, member: usize) -> Result<Client> {

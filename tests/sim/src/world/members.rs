@@ -9,6 +9,7 @@ use ferrod_harness::check::Violation;
 use ferrod_harness::check::lease::LeaseEvent;
 use ferrod_lease::LeaseId;
 use ferrod_mvcc::Wake;
+use ferrod_mvcc::backend::{Backend as _, Sizes};
 use ferrod_node::{
     LogIndex, MemberId, Next, PeerBody, PeerMessage, Proposal, ProposalId, Role, StepResult, Term,
 };
@@ -215,6 +216,7 @@ impl World {
                         .step()
                         .expect("the memory takes any file");
                     self.counts.flushes += 1;
+                    self.shrink(id);
                 }
                 Err(error) => return self.failed(id, &error.to_string()),
             }
@@ -233,6 +235,15 @@ impl World {
         let next = self.draw_around(every / if due { 4 } else { 1 });
         self.plan_for(id, next, Event::Flusher(id));
         Ok(())
+    }
+
+    /// Defragments a database of which a good part is free, which discards its checkpoints.
+    fn shrink(&mut self, id: u64) {
+        let backend = &self.hosts[&id].backend;
+        let is_sparse = |sizes: Sizes| sizes.used_bytes < sizes.allocated_bytes / 4 * 3;
+        if backend.sizes().is_ok_and(is_sparse) && backend.defragment().is_ok() {
+            self.counts.shrinks += 1;
+        }
     }
 
     /// Hashes the compaction that came last, on most members; the others do not wait with their
