@@ -26,6 +26,9 @@ pub(crate) use daemon::Daemon;
 pub struct Options {
     /// What runs on ferrod
     pub software: Software,
+    /// Simulated nodes of `kubernetes-nodes`
+    #[arg(long, default_value_t = 5000)]
+    pub nodes: usize,
     /// This process has a network of its own already
     #[arg(long, hide = true)]
     pub is_alone: bool,
@@ -38,6 +41,8 @@ pub enum Software {
     Chart,
     /// A control plane with simulated nodes
     Kubernetes,
+    /// The same with thousands of nodes, on one member
+    KubernetesNodes,
     /// Custom resources of the storage operator Rook
     Rook,
     /// A name server whose records are keys
@@ -57,9 +62,14 @@ pub enum Software {
 pub fn run(options: &Options) -> Result<()> {
     match options.software {
         // The programs of Kubernetes listen on fixed ports.
-        Software::Chart | Software::Kubernetes | Software::Rook if !options.is_alone => run_alone(),
+        Software::Chart | Software::Kubernetes | Software::KubernetesNodes | Software::Rook
+            if !options.is_alone =>
+        {
+            run_alone()
+        }
         Software::Chart => chart::run(),
         Software::Kubernetes => kubernetes::run(),
+        Software::KubernetesNodes => kubernetes::run_many_nodes(options.nodes),
         Software::Rook => rook::run(),
         Software::Coredns => coredns::run(),
         Software::M3 => m3::run(),

@@ -7,6 +7,7 @@
 mod changes;
 mod control_plane;
 mod machine;
+mod many_nodes;
 mod members;
 mod page;
 
@@ -25,6 +26,7 @@ use serde_json::Value;
 pub(crate) use changes::{Changes, Watch};
 pub(crate) use control_plane::ControlPlane;
 use machine::Machine;
+pub(super) use many_nodes::run as run_many_nodes;
 pub(crate) use members::Members;
 pub(crate) use page::Page;
 

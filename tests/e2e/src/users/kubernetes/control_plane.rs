@@ -141,6 +141,11 @@ impl ControlPlane {
         self.pods.remove(name);
     }
 
+    /// Returns the process of a static pod.
+    pub(super) fn pid(&self, name: &str) -> Result<u32> {
+        Ok(self.pods.get(name).context("no such pod")?.pid())
+    }
+
     /// Checks that no program has ended by itself.
     pub(crate) fn check_running(&mut self) -> Result<()> {
         for (name, pod) in &mut self.pods {
