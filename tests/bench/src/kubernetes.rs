@@ -5,6 +5,7 @@
 
 mod cache;
 mod cacher;
+mod ceilings;
 mod chart;
 mod connection;
 mod objects;
@@ -91,6 +92,8 @@ enum Row {
     Join,
     /// 10 M objects and 30 GB with 8 GB of memory; needs root, and holds the rest of the memory
     Large,
+    /// The writes at which each thread of ferrod would fill a core
+    Ceilings,
 }
 
 impl Row {
@@ -104,6 +107,7 @@ impl Row {
             Row::File => subject.file().await,
             Row::Join => subject.join().await,
             Row::Large => subject.large().await,
+            Row::Ceilings => subject.ceilings().await,
         }
     }
 }

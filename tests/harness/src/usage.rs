@@ -1,5 +1,6 @@
 //! Resource usage of a process, from `/proc`.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context, Result};
@@ -49,6 +50,25 @@ pub fn usage_of_all(pids: &[u32]) -> Result<Usage> {
         sum.written += one.written;
     }
     Ok(sum)
+}
+
+/// Returns the processor time of the busiest thread with each name, in microseconds.
+///
+/// # Errors
+/// When `/proc` cannot be read.
+pub fn thread_cpu_us(pid: u32) -> Result<BTreeMap<String, u64>> {
+    let mut threads = BTreeMap::new();
+    for task in std::fs::read_dir(format!("/proc/{pid}/task"))? {
+        let task = task?.path();
+        let read = |name| std::fs::read_to_string(task.join(name));
+        // The thread may have ended meanwhile.
+        if let (Ok(name), Ok(times)) = (read("comm"), read("schedstat")) {
+            let nanos: u64 = times.split(' ').next().context("no time")?.parse()?;
+            let most: &mut u64 = threads.entry(name.trim_end().to_owned()).or_default();
+            *most = (nanos / 1000).max(*most);
+        }
+    }
+    Ok(threads)
 }
 
 /// Anonymous resident memory of `pid` in bytes: heap and stacks, without mapped files.

@@ -14,7 +14,7 @@ use super::objects::Resource;
 use super::run::{Apiservers, Outcome, current_revision};
 use super::store::Store;
 use super::traffic::Traffic;
-use super::{Options, chart};
+use super::{Options, ceilings, chart};
 use crate::link::Link;
 use crate::measure::{Measure, measure};
 
@@ -208,6 +208,15 @@ impl Subject<'_> {
             ended = apiservers.run() => anyhow::bail!("the traffic has ended: {}", ended?),
         };
         Ok(vec![measure("until it can vote", "s", took.as_secs_f64())])
+    }
+
+    pub(super) async fn ceilings(&self) -> Result<Vec<Measure>> {
+        let mut measures = Vec::new();
+        for (resource, unit) in [(Resource::Leases, "leases/s"), (Resource::Pods, "pods/s")] {
+            let store = Store::start(self.binary, &self.folder, 3).await?;
+            measures.extend(ceilings::measure_with(&store, resource, unit).await?);
+        }
+        Ok(measures)
     }
 
     /// 10 M objects with 30 GB, and 8 GB of memory.

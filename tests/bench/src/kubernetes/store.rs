@@ -23,8 +23,9 @@ pub(super) const GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
 /// Events that share a lease.
 pub(super) const EVENTS_PER_LEASE: usize = 1000;
 
-const FILL_BATCH: usize = 100;
-const FILL_IN_FLIGHT: usize = 8;
+/// Bytes of values in a transaction of the fill. etcd keeps thousands of entries in memory.
+const FILL_BYTES: usize = 80_000;
+const FILL_IN_FLIGHT: usize = 64;
 
 /// Running members, on data of their own until they are dropped.
 #[derive(Debug)]
@@ -125,11 +126,12 @@ async fn fill(link: &mut Link, traffic: &Traffic, resource: Resource) -> Result<
         })),
     };
     let mut revisions = vec![0; count];
-    let mut firsts = (0..count).step_by(FILL_BATCH);
+    let batch = FILL_BYTES / resource.value_len();
+    let mut firsts = (0..count).step_by(batch);
     let (mut in_flight, mut events) = (HashMap::new(), Vec::new());
     loop {
         for first in firsts.by_ref().take(FILL_IN_FLIGHT - in_flight.len()) {
-            let slots = first..count.min(first + FILL_BATCH);
+            let slots = first..count.min(first + batch);
             let txn = TxnRequest {
                 success: slots.clone().map(put).collect(),
                 ..TxnRequest::default()

@@ -199,7 +199,7 @@ impl Writer {
 }
 
 /// The only form in which an apiserver writes.
-fn if_unchanged(key: Bytes, revision: i64, change: Request) -> TxnRequest {
+pub(super) fn if_unchanged(key: Bytes, revision: i64, change: Request) -> TxnRequest {
     let op = |request| RequestOp {
         request: Some(request),
     };
