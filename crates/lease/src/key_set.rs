@@ -10,17 +10,58 @@
 //!
 //! A length is one byte, or the byte 255 and the bytes of a `usize`.
 
-/// A chunk is closed by the key with which it reaches this size. A change rewrites one chunk.
+use std::borrow::Borrow;
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
+use std::ops::Bound;
+
+/// A chunk is closed by the key with which it reaches this size, and a longer key is alone in its
+/// chunk. A change rewrites one chunk.
 const CHUNK_BYTES: usize = 512;
 const LONG: u8 = u8::MAX;
 
 /// Keys in ascending order.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct KeySet {
-    /// None is empty.
-    chunks: Vec<Box<[u8]>>,
+    chunks: BTreeSet<Chunk>,
     len: usize,
 }
+
+/// At least one key. Chunks are compared by their first keys.
+#[derive(Debug, Clone)]
+struct Chunk(Box<[u8]>);
+
+impl Chunk {
+    fn first(&self) -> &[u8] {
+        split_entry(&self.0).expect("a chunk has a key").1
+    }
+}
+
+impl Borrow<[u8]> for Chunk {
+    fn borrow(&self) -> &[u8] {
+        self.first()
+    }
+}
+
+impl Ord for Chunk {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.first().cmp(other.first())
+    }
+}
+
+impl PartialOrd for Chunk {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Chunk {
+    fn eq(&self, other: &Self) -> bool {
+        self.first() == other.first()
+    }
+}
+
+impl Eq for Chunk {}
 
 impl KeySet {
     pub(crate) fn len(&self) -> usize {
@@ -43,29 +84,31 @@ impl KeySet {
 
     /// Returns the keys that are not below `low`.
     pub(crate) fn iter_from(&self, low: &[u8]) -> impl Iterator<Item = Vec<u8>> {
-        let keys = self.chunks[self.chunk_of(low)..].iter().flat_map(|chunk| {
-            let mut reader = ChunkReader::new(chunk);
+        let first = self.chunk_of(low).map_or(low, Chunk::first);
+        let from = (Bound::Included(first), Bound::Unbounded);
+        let keys = self.chunks.range::<[u8], _>(from).flat_map(|chunk| {
+            let mut reader = ChunkReader::new(&chunk.0);
             std::iter::from_fn(move || reader.advance().then(|| reader.key.clone()))
         });
         keys.skip_while(move |key| key[..] < *low)
     }
 
-    /// Returns the place of the chunk in which a key belongs.
-    fn chunk_of(&self, key: &[u8]) -> usize {
-        let begins_before = |chunk: &[u8]| split_entry(chunk).is_some_and(|entry| entry.1 <= key);
-        let after = self.chunks.partition_point(|chunk| begins_before(chunk));
-        after.saturating_sub(1)
+    /// Returns the chunk in which a key belongs, unless there is none at all.
+    fn chunk_of(&self, key: &[u8]) -> Option<&Chunk> {
+        let up_to = (Bound::Unbounded, Bound::Included(key));
+        let last = self.chunks.range::<[u8], _>(up_to).next_back();
+        last.or_else(|| self.chunks.first())
     }
 
     /// Writes the chunk of a key anew, with the key or without it. Returns whether that differs.
     fn rewrite(&mut self, key: &[u8], with_key: bool) -> bool {
-        let place = self.chunk_of(key);
-        let old = self.chunks.get(place).map_or(&[][..], |chunk| chunk);
+        let chunk = self.chunk_of(key);
+        let old = chunk.map_or(&[][..], |chunk| &chunk.0);
         let mut reader = ChunkReader::new(old);
         let bytes = old.len() + key.len();
         // A chunk that has grown too large is split in the middle.
         let mut writer = SortedKeys::with_chunk_bytes(match bytes > 2 * CHUNK_BYTES {
-            true => bytes / 2,
+            true => (bytes / 2).min(2 * CHUNK_BYTES),
             false => usize::MAX,
         });
         writer.open.reserve(bytes + 2);
@@ -86,19 +129,12 @@ impl KeySet {
             writer.push(&reader.key);
             has_next = reader.advance();
         }
-        let new = writer.finish().chunks;
-        if self.chunks.is_empty() {
-            self.chunks = new;
-        } else {
-            self.chunks.splice(place..=place, new);
+        if let Some(first) = chunk.map(|chunk| chunk.first().to_vec()) {
+            self.chunks.remove(&first[..]);
         }
+        writer.close();
+        self.chunks.extend(writer.chunks);
         true
-    }
-
-    #[cfg(test)]
-    pub(crate) fn memory(&self) -> usize {
-        let bytes: usize = self.chunks.iter().map(|chunk| chunk.len()).sum();
-        bytes + self.chunks.capacity() * size_of::<Box<[u8]>>()
     }
 }
 
@@ -115,7 +151,8 @@ impl Eq for KeySet {}
 /// [`Leases::restore_with_keys`]: crate::Leases::restore_with_keys
 #[derive(Debug)]
 pub struct SortedKeys {
-    set: KeySet,
+    chunks: Vec<Chunk>,
+    len: usize,
     open: Vec<u8>,
     last: Vec<u8>,
     chunk_bytes: usize,
@@ -130,7 +167,8 @@ impl Default for SortedKeys {
 impl SortedKeys {
     fn with_chunk_bytes(chunk_bytes: usize) -> Self {
         Self {
-            set: KeySet::default(),
+            chunks: Vec::new(),
+            len: 0,
             open: Vec::new(),
             last: Vec::new(),
             chunk_bytes,
@@ -144,9 +182,9 @@ impl SortedKeys {
     pub fn push(&mut self, key: &[u8]) {
         let pairs = self.last.iter().zip(key);
         let common = pairs.take_while(|(a, b)| a == b).count();
-        let ascends = self.set.len == 0 || key.get(common) > self.last.get(common);
+        let ascends = self.len == 0 || key.get(common) > self.last.get(common);
         assert!(ascends, "keys come in ascending order");
-        if self.open.len() >= self.chunk_bytes {
+        if self.open.len() >= self.chunk_bytes || key.len().max(self.last.len()) > CHUNK_BYTES {
             self.close();
         }
         let shared = match self.open.is_empty() {
@@ -162,7 +200,7 @@ impl SortedKeys {
         self.open.extend_from_slice(rest);
         self.last.truncate(common);
         self.last.extend_from_slice(&key[common..]);
-        self.set.len += 1;
+        self.len += 1;
     }
 
     /// Adds the keys of another collection.
@@ -170,19 +208,16 @@ impl SortedKeys {
     /// # Panics
     /// If they are not above all earlier ones.
     pub fn append(&mut self, mut other: SortedKeys) {
-        let last = std::mem::take(&mut other.last);
-        let other = other.finish();
-        let Some(first) = other.iter_from(b"").next() else {
+        other.close();
+        let Some(first) = other.chunks.first() else {
             return;
         };
-        let ascends = self.set.len == 0 || first > self.last;
+        let ascends = self.len == 0 || *first.first() > self.last[..];
         assert!(ascends, "keys come in ascending order");
-        if !self.open.is_empty() {
-            self.close();
-        }
-        self.set.chunks.extend(other.chunks);
-        self.set.len += other.len;
-        self.last = last;
+        self.close();
+        self.chunks.append(&mut other.chunks);
+        self.len += other.len;
+        self.last = other.last;
     }
 
     /// Returns the key that was added last.
@@ -191,17 +226,18 @@ impl SortedKeys {
     }
 
     fn close(&mut self) {
-        self.set.chunks.push(self.open[..].into());
-        self.open.clear();
+        if !self.open.is_empty() {
+            self.chunks.push(Chunk(self.open[..].into()));
+            self.open.clear();
+        }
     }
 
     pub(crate) fn finish(mut self) -> KeySet {
-        if !self.open.is_empty() {
-            self.set.chunks.reserve_exact(1);
-            self.close();
+        self.close();
+        KeySet {
+            chunks: self.chunks.into_iter().collect(),
+            len: self.len,
         }
-        self.set.chunks.shrink_to_fit();
-        self.set
     }
 }
 
@@ -242,8 +278,6 @@ fn split_entry(entries: &[u8]) -> Option<(u8, &[u8], &[u8])> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use proptest::prelude::*;
 
     use super::*;
@@ -292,7 +326,21 @@ mod tests {
             let key = format!("/registry/events/team-{team:03}/web-{pod:010x}.{number:016x}");
             assert!(set.insert(key.as_bytes()) && key.len() == 57);
         }
-        assert!(set.memory() < 36_000, "{}", set.memory());
-        assert!(set.chunks.iter().all(|chunk| chunk.len() < 3 * CHUNK_BYTES));
+        let bytes: usize = set.chunks.iter().map(|chunk| chunk.0.len() + 32).sum();
+        assert!(bytes < 36_000, "{bytes}");
+    }
+
+    /// Otherwise each change of a short key would copy the long one, and all other short ones.
+    #[test]
+    fn a_long_key_is_alone_in_its_chunk() {
+        let mut set = KeySet::default();
+        set.insert(&vec![b'm'; 100_000]);
+        for number in 0..2000 {
+            set.insert(format!("{}{number:04}", ["a", "z"][number % 2]).as_bytes());
+        }
+        let mut sizes: Vec<_> = set.chunks.iter().map(|chunk| chunk.0.len()).collect();
+        sizes.sort_unstable();
+        assert_eq!(sizes.pop(), Some(2 + size_of::<usize>() + 100_000));
+        assert!(sizes.pop() < Some(3 * CHUNK_BYTES));
     }
 }
