@@ -42,6 +42,10 @@ impl<S: StateMachine, T: Transport> SharedLoop<S, T> {
         loop {
             let mut guard = lock(&self.0);
             let state = &mut *guard;
+            if self.0.is_poisoned() {
+                // A guest has panicked in the middle of a step.
+                state.node = None;
+            }
             let node = state.node.as_mut().ok_or(Error::Stopped)?;
             state.sleeps_until = None;
             match state.last_step.take().unwrap_or_else(|| node.step()) {

@@ -17,8 +17,8 @@ pub struct NodeHandle {
     status: Arc<SharedStatus>,
 }
 
-/// Called with the index that must be applied before a read. Runs on the node thread, or within the
-/// call, and must not block.
+/// Called with the index that must be applied before a read. Runs in a step of the node, or within
+/// the call, and must not block.
 pub type ReadCallback = Box<dyn FnOnce(Result<LogIndex, ReadFailure>) + Send>;
 
 /// Dropped when the messages that came with it have left the member's memory. Dropping it must not

@@ -62,7 +62,8 @@ pub trait StateMachine: Send + 'static {
     }
 }
 
-/// Sends messages and snapshots to the peers. Called on the node thread.
+/// Sends messages and snapshots to the peers. Called on the node thread, or on one that takes its
+/// step: see [`Node::start_combining`](crate::Node::start_combining).
 pub trait Transport: Send + 'static {
     /// Sends messages without blocking. It may drop some, and then reports
     /// [`NodeHandle::unreachable`](crate::NodeHandle::unreachable).

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -15,13 +16,21 @@ struct Local(Handles);
 thread_local! {
     /// The number of messages that were sent on this thread.
     static SENT: Cell<usize> = const { Cell::new(0) };
+    /// Whether a message that is sent on this thread causes a panic.
+    static PANICS: Cell<bool> = const { Cell::new(false) };
 }
+
+/// Proposals of which at least one finds the node thread asleep.
+const ATTEMPTS: usize = 10_000;
+/// The state machine fails on this payload.
+const BROKEN: &[u8] = b"broken";
 
 impl Transport for Local {
     fn send(&mut self, messages: Vec<PeerMessage>) {
         let Some(handles) = self.0.get() else { return };
         for message in messages {
             if let Some(handle) = handles.get(&message.to) {
+                assert!(!PANICS.get(), "as requested");
                 SENT.set(SENT.get() + 1);
                 handle.receive_all(vec![message], Box::new(()));
             }
@@ -67,7 +76,7 @@ fn start_cluster(start: Start) -> Cluster {
             machine: Machine {
                 durable: Durable::default(),
                 applied,
-                fails_on: None,
+                fails_on: Some(Bytes::from_static(BROKEN)),
             },
             transport: Local(handles.clone()),
             observer: Arc::new(Watch(report)),
@@ -144,10 +153,39 @@ fn writes_and_reads_work_on_every_member() {
 #[test]
 fn a_caller_takes_the_step_of_a_sleeping_node_thread() {
     let cluster = start_cluster(Node::start_combining);
-    while SENT.get() == 0 {
+    let has_stepped = (0..ATTEMPTS).any(|_| {
         cluster.propose(cluster.leader(), &Bytes::from_static(b"first"));
-    }
+        SENT.get() > 0
+    });
+    assert!(has_stepped);
     write_and_read(cluster);
+}
+
+#[test]
+fn a_member_stops_when_a_step_of_a_caller_panics() {
+    let mut cluster = start_cluster(Node::start_combining);
+    PANICS.set(true);
+    let stopped = (0..ATTEMPTS).find_map(|_| {
+        let leader = cluster.leader();
+        let propose = AssertUnwindSafe(|| cluster.propose(leader, &Bytes::from_static(b"a")));
+        std::panic::catch_unwind(propose).err().map(|_| leader)
+    });
+    let (node, _) = cluster.members.remove(&stopped.unwrap()).unwrap();
+    assert!(matches!(node.stop(), Err(Error::Stopped)));
+}
+
+#[test]
+fn a_failure_in_the_step_of_another_thread_stops_the_member() {
+    let cluster = start_cluster(Node::start_combining);
+    let leader = cluster.leader();
+    cluster.propose(leader, &Bytes::from_static(b"first"));
+    while !cluster.handle(leader).is_stopped() {
+        let broken = Proposal::normal(ProposalId(2), Bytes::from_static(BROKEN));
+        let _stopped = cluster.handle(leader).propose(broken);
+        std::thread::yield_now();
+    }
+    let (node, _) = { cluster }.members.remove(&leader).unwrap();
+    assert!(matches!(node.stop(), Err(Error::StateMachine(_))));
 }
 
 fn write_and_read(cluster: Cluster) {
