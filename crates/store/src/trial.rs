@@ -89,8 +89,8 @@ pub fn run(reader: &mut Reader, request: &TxnRequest) -> Result<Option<Excess>, 
     }
 }
 
-/// Reads the rows that a transaction would read if it were applied now, and no others, so that they
-/// are in memory when it is. Errors are left to the log.
+/// Reads the rows that the comparisons and the chosen branch of a transaction would read if it were
+/// applied now, so that they are in memory when it is. Errors are left to the log.
 pub fn fetch_rows(reader: &mut Reader, request: &TxnRequest) {
     let view = reader.view();
     let mut trial = Trial {

@@ -88,7 +88,7 @@ impl Call {
         let short = WorkLimit::of(SHORT_READ_BYTES).in_memory();
         if worker.read(|reader| reader.within(short, &fetch)).is_none() {
             // The write reads by itself what is missing then.
-            let _fetched = worker.long_reads.read_cold(&self.limits, fetch).await;
+            worker.long_reads.try_cold(&self.limits, fetch).await;
         }
     }
 

@@ -13,6 +13,7 @@ use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use ferrod_env::background;
 use ferrod_mvcc::{Reader, Views, WorkLimit};
@@ -108,22 +109,16 @@ impl LongReads {
             .await
     }
 
-    /// As [`LongReads::read`], but only in the queue for short reads of a cold database, and not at
-    /// all if the client must first read earlier responses.
-    ///
-    /// # Errors
-    /// `server stopped`.
-    pub(crate) async fn read_cold<R: Send + 'static>(
+    /// As [`LongReads::read`], for a read that may be left out: only in the queue for short reads of
+    /// a cold database, and only for a moment, because the queue may wait for the client.
+    pub(crate) async fn try_cold(
         &self,
         limits: &ConnectionLimits,
-        read: impl Fn(&mut Reader) -> R + Send + Sync + 'static,
-    ) -> Result<Option<R>, RequestError> {
-        let has_room = limits.unsent_of_others.has_room(Headroom::Little)
-            && limits.unsent.has_room(Headroom::Much);
-        match has_room {
-            true => self.read_in(COLD..LIMITED, limits, read).await,
-            false => Ok(None),
-        }
+        read: impl Fn(&mut Reader) + Send + Sync + 'static,
+    ) {
+        const PATIENCE: Duration = Duration::from_millis(250);
+        let reading = self.read_in(COLD..LIMITED, limits, read);
+        let _left_out = tokio::time::timeout(PATIENCE, reading).await;
     }
 
     fn first_queue(&self) -> usize {
