@@ -1,5 +1,9 @@
 //! How much of the store the keys of a prefix take.
 
+use std::collections::HashMap;
+
+use parking_lot::Mutex;
+
 use crate::index::SubtreeTotals;
 use crate::{KeyRange, View};
 
@@ -66,7 +70,22 @@ impl View {
     pub fn children(&self, prefix: &[u8]) -> impl Iterator<Item = (&[u8], Usage)> {
         let names = self.lent_names.get_or_init(Box::default);
         let children = self.usage_by_child(prefix);
-        children.map(|(name, usage)| (&names[names.push(name)][..], usage))
+        children.map(|(name, usage)| (names.lend(name), usage))
+    }
+}
+
+/// The names that [`View::children`] has returned, each once.
+#[derive(Default)]
+pub(crate) struct LentNames {
+    names: boxcar::Vec<Vec<u8>>,
+    places: Mutex<HashMap<Vec<u8>, usize>>,
+}
+
+impl LentNames {
+    fn lend(&self, name: Vec<u8>) -> &[u8] {
+        let add = |name: &Vec<u8>| self.names.push(name.clone());
+        let place = *self.places.lock().entry(name).or_insert_with_key(add);
+        &self.names[place]
     }
 }
 

@@ -14,6 +14,7 @@ use crate::backend::{Backend, Sizes};
 use crate::index::Index;
 use crate::overlay::Overlay;
 use crate::pause::{PauseId, Pauses};
+use crate::usage::LentNames;
 use crate::{EntryId, Error, KeyRange};
 use hashes::CompactionHashes;
 
@@ -30,8 +31,7 @@ pub struct View {
     pub(crate) revision: i64,
     pub(crate) compacted: i64,
     pub(crate) flushed: i64,
-    /// The names that `View::children` has lent out.
-    pub(crate) lent_names: OnceLock<Box<boxcar::Vec<Vec<u8>>>>,
+    pub(crate) lent_names: OnceLock<Box<LentNames>>,
 }
 
 impl View {

@@ -135,7 +135,8 @@ impl Engine {
             match written {
                 WrittenKeys::One(key) => found.extend([LeaseId(view.lease(key))]),
                 WrittenKeys::Prefix(prefix) => {
-                    let below = leases.iter().filter(|(_, lease)| {
+                    let dated = leases.iter().filter(|(id, _)| dated::is_dated(*id));
+                    let below = dated.filter(|(_, lease)| {
                         let first = lease.keys_from(prefix).next();
                         first.is_some_and(|key| key.starts_with(prefix))
                     });
