@@ -343,6 +343,11 @@ impl Total {
 mod tests {
     use super::*;
 
+    #[test]
+    fn databases_shrink_in_some_runs() {
+        assert!((0..20).any(|seed| once(seed, false, false).counts.shrinks > 0));
+    }
+
     /// covers: C-11
     #[test]
     fn a_seed_is_one_run() {

@@ -102,6 +102,7 @@ impl Operation {
                 | O::Migrate
                 | O::Upgrade
                 | O::ForceNewCluster
+                | O::Shrink
                 | O::AuthOn
                 | O::AuthOff
         )

@@ -241,7 +241,10 @@ impl World {
     fn shrink(&mut self, id: u64) {
         let backend = &self.hosts[&id].backend;
         let is_sparse = |sizes: Sizes| sizes.used_bytes < sizes.allocated_bytes / 4 * 3;
-        if backend.sizes().is_ok_and(is_sparse) && backend.defragment().is_ok() {
+        if backend.sizes().is_ok_and(is_sparse) {
+            backend
+                .defragment()
+                .expect("the memory has room for a copy");
             self.counts.shrinks += 1;
         }
     }
