@@ -9,11 +9,11 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use crate::driver::{Next, lock};
-use crate::events::GuestSteps;
+use crate::events::SharedSteps;
 use crate::node_loop::NodeLoop;
 use crate::{Error, StateMachine, Transport};
 
-/// The loop of the node, behind a lock that guests only try.
+/// The loop of the node, behind a lock that other threads only try.
 pub(crate) struct SharedLoop<S, T>(Mutex<State<S, T>>);
 
 struct State<S, T> {
@@ -21,7 +21,7 @@ struct State<S, T> {
     node: Option<NodeLoop<S, T>>,
     /// When the node thread wakes by itself; `None` if it has work.
     sleeps_until: Option<Duration>,
-    /// The result of a guest's step after which no other may follow.
+    /// The result of another thread's step after which no other may follow.
     last_step: Option<Result<Next, Error>>,
 }
 
@@ -43,7 +43,7 @@ impl<S: StateMachine, T: Transport> SharedLoop<S, T> {
             let mut guard = lock(&self.0);
             let state = &mut *guard;
             if self.0.is_poisoned() {
-                // A guest has panicked in the middle of a step.
+                // Another thread has panicked in the middle of a step.
                 state.node = None;
             }
             let node = state.node.as_mut().ok_or(Error::Stopped)?;
@@ -66,7 +66,7 @@ impl<S: StateMachine, T: Transport> SharedLoop<S, T> {
     }
 }
 
-impl<S: StateMachine, T: Transport> GuestSteps for SharedLoop<S, T> {
+impl<S: StateMachine, T: Transport> SharedSteps for SharedLoop<S, T> {
     fn try_step(&self, is_request: bool) -> bool {
         let Ok(mut state) = self.0.try_lock() else {
             return false;
@@ -74,7 +74,7 @@ impl<S: StateMachine, T: Transport> GuestSteps for SharedLoop<S, T> {
         let (Some(wakes_at), Some(node)) = (state.sleeps_until, &mut state.node) else {
             return false;
         };
-        match node.step_as_guest(is_request) {
+        match node.step_elsewhere(is_request) {
             Some(Ok(Next::Wait(deadline))) if deadline >= wakes_at => return true,
             Some(Ok(Next::Again | Next::Wait(_))) | None => {}
             ended => state.last_step = ended,

@@ -79,7 +79,7 @@ pub(crate) struct Driver<S, T> {
     idle_work: IdleWork,
     stopping: bool,
     /// Whether this step runs on another thread than that of the node, and so must not wait.
-    pub(crate) is_guest: bool,
+    pub(crate) is_elsewhere: bool,
 }
 
 impl<S: StateMachine, T: Transport> Driver<S, T> {
@@ -116,7 +116,7 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
             successor_deadline: None,
             idle_work: IdleWork::default(),
             stopping: false,
-            is_guest: false,
+            is_elsewhere: false,
         }
     }
 
@@ -247,13 +247,13 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
 
     /// Whether another thread may take the next step. The only voter gains more by doing its jobs
     /// on the node thread.
-    pub(crate) fn admits_guests(&self) -> bool {
+    pub(crate) fn shares_steps(&self) -> bool {
         !self.core.is_sole_voter() && !self.stopping
     }
 
     /// Whether jobs may be done within this step.
     fn works_here(&self) -> bool {
-        self.core.is_sole_voter() && !self.is_guest
+        self.core.is_sole_voter() && !self.is_elsewhere
     }
 
     fn election_timeout(&self) -> Duration {

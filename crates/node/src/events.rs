@@ -200,11 +200,11 @@ impl NodeHandle {
 pub(crate) struct EventSender {
     queue: QueueSender<NodeEvent>,
     /// Set if senders may take steps of the node.
-    steps: Arc<OnceLock<Weak<dyn GuestSteps>>>,
+    steps: Arc<OnceLock<Weak<dyn SharedSteps>>>,
 }
 
-/// Lets a *guest*, which is any other thread, take a step in place of the node thread.
-pub(crate) trait GuestSteps: Send + Sync {
+/// Lets any other thread take a step in place of the node thread.
+pub(crate) trait SharedSteps: Send + Sync {
     /// Tries to handle the event that the caller has just queued, which may be the request of a
     /// client. Never waits. Returns false if the node thread must be woken.
     fn try_step(&self, is_request: bool) -> bool;
@@ -219,7 +219,7 @@ impl EventSender {
     }
 
     /// Lets this sender and all its clones take steps.
-    pub(crate) fn admit_guests(&self, steps: Weak<dyn GuestSteps>) {
+    pub(crate) fn share_steps(&self, steps: Weak<dyn SharedSteps>) {
         self.steps.get_or_init(|| steps);
     }
 

@@ -54,7 +54,7 @@ impl<S: StateMachine> Node<S> {
         let node = Arc::new(SharedLoop::new(node));
         if combines {
             let steps = Arc::downgrade(&node);
-            handle.events().admit_guests(steps);
+            handle.events().share_steps(steps);
         }
         let (report, outcome) = mpsc::sync_channel(1);
         let threads = vec![

@@ -55,13 +55,13 @@ impl<S: StateMachine, T: Transport> NodeLoop<S, T> {
     }
 
     /// Takes a step on another thread than that of the node, unless it is better left to that.
-    pub(crate) fn step_as_guest(&mut self, is_request: bool) -> Option<Result<Next, Error>> {
-        if !self.driver.admits_guests() || (is_request && self.now() < self.calm_from) {
+    pub(crate) fn step_elsewhere(&mut self, is_request: bool) -> Option<Result<Next, Error>> {
+        if !self.driver.shares_steps() || (is_request && self.now() < self.calm_from) {
             return None;
         }
-        self.driver.is_guest = true;
+        self.driver.is_elsewhere = true;
         let next = self.step();
-        self.driver.is_guest = false;
+        self.driver.is_elsewhere = false;
         Some(next)
     }
 
