@@ -73,9 +73,22 @@ impl Checkpointer {
     /// # Errors
     /// If a file cannot be written. That does no harm to the store, and later steps try again.
     pub fn step(&mut self) -> io::Result<bool> {
+        self.advance(true)
+    }
+
+    /// Like [`Checkpointer::step`], but plans only deltas, whose cost follows the changes and not
+    /// the size of the store.
+    ///
+    /// # Errors
+    /// Those of [`Checkpointer::step`].
+    pub fn step_without_base(&mut self) -> io::Result<bool> {
+        self.advance(false)
+    }
+
+    fn advance(&mut self, wants_base: bool) -> io::Result<bool> {
         let flushed = self.shared.flushed_view.load(Ordering::Acquire);
         if self.planned.is_none() {
-            self.planned = self.plan()?;
+            self.planned = self.plan(wants_base)?;
         }
         let Some(plan) = self
             .planned
@@ -100,7 +113,7 @@ impl Checkpointer {
         Ok(true)
     }
 
-    fn plan(&self) -> io::Result<Option<Plan>> {
+    fn plan(&self, wants_base: bool) -> io::Result<Option<Plan>> {
         let shared = &self.shared;
         // No snapshot is installed in between, so the files belong to the view.
         let no_install = shared.gate.lock();
@@ -118,7 +131,7 @@ impl Checkpointer {
         // A compaction beyond the chain has dropped records that a delta would need.
         let usable = |chain: &Chain| !self.needs_base && chain.revision() >= view.compacted;
         // Until then the index lacks records whose rows are still there.
-        let allows_base = finished >= view.compacted;
+        let allows_base = wants_base && finished >= view.compacted;
         let after = match found.filter(usable) {
             None if is_large && allows_base => 0,
             None => return Ok(None),

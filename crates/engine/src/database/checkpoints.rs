@@ -14,6 +14,8 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// After a checkpoint, the pause is this many times as long as it has taken, up to the limit.
 const PAUSE_FACTOR: u32 = 50;
 const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// Deltas go on during a longer pause: a compaction beyond the newest one makes all of them useless.
+const DELTA_PAUSE_MAX: Duration = Duration::from_secs(3);
 
 /// Writes checkpoints once the level of the cluster allows them, after each `bytes` of rows. Runs
 /// until it is dropped.
@@ -26,9 +28,14 @@ pub async fn keep_checkpoints(engine: Arc<Engine>, bytes: u64) {
         tokio::time::sleep(INTERVAL).await;
     }
     let mut checkpointer = engine.views.checkpointer(spacing);
+    let mut next_base = Duration::ZERO;
     loop {
         let began = engine.clock.now();
-        let step = background::run("checkpoint", move || (checkpointer.step(), checkpointer));
+        let wants_base = began >= next_base;
+        let step = background::run("checkpoint", move || match wants_base {
+            true => (checkpointer.step(), checkpointer),
+            false => (checkpointer.step_without_base(), checkpointer),
+        });
         let written;
         (written, checkpointer) = step.await.unwrap_or_else(|| {
             let anew = engine.views.checkpointer(spacing);
@@ -39,7 +46,11 @@ pub async fn keep_checkpoints(engine: Arc<Engine>, bytes: u64) {
             Ok(false) => INTERVAL,
             Ok(true) => {
                 tracing::info!(took = %GoDuration::from(took), "wrote a checkpoint of the key index");
-                (took * PAUSE_FACTOR).clamp(INTERVAL, PAUSE_MAX)
+                let pause = (took * PAUSE_FACTOR).clamp(INTERVAL, PAUSE_MAX);
+                if wants_base {
+                    next_base = began + took + pause;
+                }
+                pause.min(DELTA_PAUSE_MAX)
             }
             // A defragmentation or a snapshot has replaced the files meanwhile.
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => INTERVAL,

@@ -202,3 +202,22 @@ fn a_large_base_is_read_in_parts() {
     let view = space.views().load();
     assert!((0..KEYS).all(|number| view.lease(&key(number)) == lease(number)));
 }
+
+#[test]
+fn deltas_go_on_while_no_base_is_wanted() {
+    let mut store = Store::open(Memory::new());
+    store.put(0..100);
+    assert!(!store.checkpointer.step_without_base().unwrap());
+    assert!(store.checkpointer.step().unwrap());
+    for keys in [100..200, 200..250] {
+        store.put(keys);
+        assert!(store.checkpointer.step_without_base().unwrap());
+    }
+    assert_eq!(
+        store.files(),
+        ["index-0-101", "index-101-201", "index-201-251"]
+    );
+    store.put(250..255);
+    assert!(store.checkpointer.step().unwrap());
+    assert_eq!(store.files(), ["index-0-256"]);
+}
