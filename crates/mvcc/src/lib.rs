@@ -52,6 +52,7 @@ mod import;
 mod index;
 mod key_range;
 mod key_space;
+mod lent_names;
 mod meta;
 mod options;
 mod overlay;

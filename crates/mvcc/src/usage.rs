@@ -1,9 +1,5 @@
 //! How much of the store the keys of a prefix take.
 
-use std::collections::HashMap;
-
-use parking_lot::Mutex;
-
 use crate::index::SubtreeTotals;
 use crate::{KeyRange, View};
 
@@ -71,21 +67,6 @@ impl View {
         let names = self.lent_names.get_or_init(Box::default);
         let children = self.usage_by_child(prefix);
         children.map(|(name, usage)| (names.lend(name), usage))
-    }
-}
-
-/// The names that [`View::children`] has returned, each once.
-#[derive(Default)]
-pub(crate) struct LentNames {
-    names: boxcar::Vec<Vec<u8>>,
-    places: Mutex<HashMap<Vec<u8>, usize>>,
-}
-
-impl LentNames {
-    fn lend(&self, name: Vec<u8>) -> &[u8] {
-        let add = |name: &Vec<u8>| self.names.push(name.clone());
-        let place = *self.places.lock().entry(name).or_insert_with_key(add);
-        &self.names[place]
     }
 }
 

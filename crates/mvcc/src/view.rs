@@ -12,9 +12,9 @@ use parking_lot::Mutex;
 
 use crate::backend::{Backend, Sizes};
 use crate::index::Index;
+use crate::lent_names::LentNames;
 use crate::overlay::Overlay;
 use crate::pause::{PauseId, Pauses};
-use crate::usage::LentNames;
 use crate::{EntryId, Error, KeyRange};
 use hashes::CompactionHashes;
 
