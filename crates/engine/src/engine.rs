@@ -28,8 +28,8 @@ use ferrod_recovery::RecoveryState;
 use ferrod_replica::{
     CompletionQueue, ConfChanges, Lessor, PendingRequests, ReadIndexBatcher, count_operations,
 };
-use ferrod_requests::{Peers, RequestError};
-use ferrod_store::{ClusterView, SharedLeases};
+use ferrod_requests::{PeerKind, Peers, RequestError};
+use ferrod_store::{ClusterLevel, ClusterView, SharedLeases};
 use tokio::sync::Notify;
 
 pub use flush::{FlushLoop, flush_bytes_range};
@@ -144,6 +144,15 @@ impl Engine {
     /// Whether this member is a learner; false if it was removed.
     pub fn is_learner(&self) -> bool {
         self.learner.load(Ordering::Relaxed)
+    }
+
+    /// Whether all members are known to run ferrod. One that has never been seen may be an etcd.
+    pub fn has_only_ferrods(&self) -> bool {
+        let is_ferrod = |id: &u64| {
+            *id == self.member.0 || self.peers.kind(MemberId(*id)) == Some(PeerKind::Ferrod)
+        };
+        self.cluster.level() < ClusterLevel::ETCD_PEERS
+            || self.cluster.load().members.present.keys().all(is_ferrod)
     }
 
     /// The time in seconds since 1970, which is only used for ids.

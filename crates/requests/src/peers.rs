@@ -22,10 +22,24 @@ pub struct RequestTimeouts {
 pub type PendingResponse<'a> =
     Pin<Box<dyn Future<Output = Result<PeerResponse, RequestError>> + Send + 'a>>;
 
+/// The program that a member runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PeerKind {
+    /// It speaks ferrod's protocol.
+    Ferrod,
+    /// It speaks etcd's protocol.
+    Etcd,
+}
+
 /// The other members of the cluster. Each peer protocol implements this.
 pub trait Peers: Send + Sync {
     /// The time since which this member is connected to another one; `None` if it is not.
     fn active_since(&self, member: MemberId) -> Option<Duration>;
+
+    /// The program that a member ran when it was last seen; `None` if it has never been seen.
+    fn kind(&self, _member: MemberId) -> Option<PeerKind> {
+        Some(PeerKind::Ferrod)
+    }
 
     /// Sends a request over a connection that is kept until a request goes to another member. This
     /// suits requests to the leader.

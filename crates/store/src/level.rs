@@ -31,11 +31,15 @@ impl ClusterLevel {
     /// The highest level that this program supports.
     ///
     /// At level 2, all members stop at what they do not know, and programs of level 1 are kept out.
-    pub const SUPPORTED: ClusterLevel = ClusterLevel::LARGE_STORES;
+    pub const SUPPORTED: ClusterLevel = ClusterLevel::ETCD_PEERS;
 
     /// From this level on, members compress values, write checkpoints of the key index, and compare
     /// large stores by digests.
     pub const LARGE_STORES: ClusterLevel = ClusterLevel(3);
+
+    /// From this level on, entries are applied exactly as etcd applies them, and so etcd may be a
+    /// member. A state that comes from a running etcd has this level from its beginning.
+    pub const ETCD_PEERS: ClusterLevel = ClusterLevel(4);
 
     /// The request that raises a cluster to this level.
     #[must_use]
