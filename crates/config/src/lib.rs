@@ -52,6 +52,7 @@ mod validate;
 
 mod announce;
 mod bootstrap;
+mod etcd_release;
 mod url;
 
 pub mod ids;
@@ -68,6 +69,7 @@ pub use config::{
 };
 pub use discovery::DiscoveryService;
 pub use distributed_tracing::DistributedTracing;
+pub use etcd_release::check_peer_release;
 pub use flag_words::{FlagKind, FlagWord, FlagWordError, FlagWords};
 pub use gates::{FeatureGates, Gate, Stage};
 pub use help::{FlagDescription, describe_flags};
