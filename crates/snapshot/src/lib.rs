@@ -44,12 +44,14 @@ mod compat;
 mod error;
 mod etcd_database;
 mod state;
+mod v2_store;
 
 pub use backup::{Backup, BackupVerifier};
 pub use compat::*;
 pub use error::Error;
 pub use etcd_database::{EtcdDatabase, Imported};
 pub use state::{Decoder, Header, Item, Position, Receiver, Sender, SnapshotRow, Totals};
+pub use v2_store::{V2Member, v2_store_json};
 
 /// Compiles the example in the README.
 #[cfg(doctest)]
