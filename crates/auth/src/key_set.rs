@@ -1,9 +1,12 @@
 //! The keys that a user may read, or write.
 
+mod tree;
+
 use bytes::Bytes;
 
 use crate::permission::OPEN_END;
 use crate::{KeyAccess, Permission};
+use tree::Tree;
 
 /// A set of keys, as ranges that neither overlap nor touch, in ascending order.
 ///
@@ -12,6 +15,7 @@ use crate::{KeyAccess, Permission};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct KeySet {
     ranges: Vec<Span>,
+    tree: Tree,
 }
 
 /// The keys in `[low, high)`; all from `low` on if there is no `high`.
@@ -29,6 +33,7 @@ impl KeySet {
     ) -> KeySet {
         let allowing = permissions.filter(|permission| permission.allows(access));
         let mut spans: Vec<Span> = allowing.filter_map(Span::of).collect();
+        let tree = Tree::of(&spans);
         spans.sort();
         let mut ranges: Vec<Span> = Vec::with_capacity(spans.len());
         for span in spans {
@@ -37,7 +42,7 @@ impl KeySet {
                 _ => ranges.push(span),
             }
         }
-        KeySet { ranges }
+        KeySet { ranges, tree }
     }
 
     /// The end of the range with this key; `None` if the key is not in the set, or the range has no
@@ -59,6 +64,15 @@ impl KeySet {
             (None, _) => true,
             (Some(_), OPEN_END) => false,
             (Some(high), end) => *key < **high && *end <= **high,
+        }
+    }
+
+    /// As [`KeySet::covers`], with etcd's verdict on a range whose end is before its start.
+    pub(crate) fn covers_as_in_etcd(&self, key: &[u8], range_end: &[u8]) -> bool {
+        match range_end {
+            [] | OPEN_END => self.covers(key, range_end),
+            end if end < key => self.tree.finds(key, end),
+            end => self.covers(key, end),
         }
     }
 }

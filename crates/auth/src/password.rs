@@ -7,6 +7,8 @@ use std::sync::{Arc, OnceLock};
 
 use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use base64::Engine as _;
+use base64::alphabet::STANDARD;
+use base64::engine::general_purpose::{GeneralPurpose, PAD};
 use base64::prelude::BASE64_STANDARD;
 
 use crate::{Error, NoRandomNumbers};
@@ -37,6 +39,19 @@ impl PasswordHash {
     /// [`Error::NoPasswordUser`] if it is not base64, as in etcd.
     pub fn from_entry(text: &str) -> Result<PasswordHash, Error> {
         let stored = BASE64_STANDARD.decode(text);
+        let stored = stored.map_err(|_| Error::NoPasswordUser)?;
+        Ok(PasswordHash(stored.into()))
+    }
+
+    /// As [`PasswordHash::from_entry`], and accepts all that Go's library does: line breaks, and
+    /// unused bits that are not zero.
+    ///
+    /// # Errors
+    /// [`Error::NoPasswordUser`].
+    pub fn from_entry_as_in_etcd(text: &str) -> Result<PasswordHash, Error> {
+        const GO: GeneralPurpose =
+            GeneralPurpose::new(&STANDARD, PAD.with_decode_allow_trailing_bits(true));
+        let stored = GO.decode(text.replace(['\r', '\n'], ""));
         let stored = stored.map_err(|_| Error::NoPasswordUser)?;
         Ok(PasswordHash(stored.into()))
     }

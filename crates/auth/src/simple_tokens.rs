@@ -2,7 +2,7 @@
 //!
 //! A token consists of a secret, a dot, and a log index at which every member knows it. The log
 //! contains only a digest of the secret, so a copy of the log or of a backup is of no use to log
-//! in.
+//! in. etcd logs the secret itself, and so does a member of a cluster that has an etcd.
 
 use std::collections::{HashMap, VecDeque};
 use std::fmt::{self, Write as _};
@@ -21,7 +21,10 @@ use crate::{FoundToken, NoRandomNumbers};
 /// oldest, so that one user cannot fill the memory.
 const PER_USER_MAX: usize = 100_000;
 
-/// The random part of a token, which only the client and the member that created it have seen.
+/// The length of a secret in etcd's form.
+const ETCD_LETTERS: usize = 16;
+
+/// The random part of a token.
 pub struct TokenSecret(String);
 
 impl TokenSecret {
@@ -33,6 +36,34 @@ impl TokenSecret {
         let mut bytes = [0; 16];
         SystemRandom::new().fill(&mut bytes)?;
         Ok(TokenSecret(hex(&bytes)))
+    }
+
+    /// Draws a secret in etcd's form, which the log entry contains as it is.
+    ///
+    /// # Errors
+    /// [`NoRandomNumbers`].
+    pub fn random_for_etcd() -> Result<String, NoRandomNumbers> {
+        let mut letters = String::new();
+        while letters.len() < ETCD_LETTERS {
+            let mut bytes = [0; 128];
+            SystemRandom::new().fill(&mut bytes)?;
+            let drawn = bytes.into_iter().filter(u8::is_ascii_alphabetic);
+            letters.extend(drawn.map(char::from));
+        }
+        letters.truncate(ETCD_LETTERS);
+        Ok(letters)
+    }
+
+    /// The secret in a log entry, if that has etcd's form.
+    #[must_use]
+    pub fn in_entry(entry: &str) -> Option<TokenSecret> {
+        (entry.len() == ETCD_LETTERS).then(|| TokenSecret(entry.to_owned()))
+    }
+
+    /// Whether a log entry contains the digest of a secret.
+    #[must_use]
+    pub fn is_digest(entry: &str) -> bool {
+        entry.len() == 2 * size_of::<Digest>()
     }
 
     /// The digest for the log entry.
@@ -111,7 +142,7 @@ impl SimpleTokens {
         let Some((secret, index)) = token.split_once('.') else {
             return FoundToken::Invalid;
         };
-        let Ok(index) = index.parse() else {
+        let Ok(index) = index.parse::<u64>() else {
             return FoundToken::Invalid;
         };
         let known = self.known.read();
@@ -121,6 +152,8 @@ impl SimpleTokens {
                 token.deadline.store(deadline, Ordering::Relaxed);
                 FoundToken::User(token.user.to_string(), None)
             }
+            // etcd's tokens name the entry before their own.
+            _ if secret.len() == ETCD_LETTERS => FoundToken::Unknown(index.saturating_add(1)),
             _ => FoundToken::Unknown(index),
         }
     }
@@ -249,5 +282,20 @@ mod tests {
         assert_eq!(secret.0.len(), 32);
         assert_eq!(format!("{secret:?}"), "TokenSecret");
         assert!(!secret.to_entry().contains(&secret.0));
+    }
+
+    #[test]
+    fn a_token_in_etcds_form_is_known_from_the_entry_after_its_index() {
+        let tokens = SimpleTokens::new(TTL);
+        let entry = TokenSecret::random_for_etcd().unwrap();
+        assert!(entry.bytes().all(|byte| byte.is_ascii_alphabetic()));
+        assert!(!TokenSecret::is_digest(&entry));
+        let token = format!("{entry}.7");
+        assert_eq!(tokens.find(&token, seconds(0)), FoundToken::Unknown(8));
+        let digest = TokenSecret::in_entry(&entry).unwrap().to_entry();
+        assert!(TokenSecret::is_digest(&digest));
+        tokens.insert(&digest, "ann", seconds(0));
+        let ann = FoundToken::User("ann".into(), None);
+        assert_eq!(tokens.find(&token, seconds(0)), ann);
     }
 }

@@ -294,6 +294,19 @@ impl AuthState {
         self.user(name).map(drop).ok_or(Error::AuthenticationFailed)
     }
 
+    /// Checks a login in etcd's form, whose proposer finds out afterwards whether the password has
+    /// changed.
+    ///
+    /// # Errors
+    /// [`Error::NotEnabled`], [`Error::AuthenticationFailed`].
+    pub fn check_login_as_in_etcd(&self, name: &str) -> Result<(), Error> {
+        if !self.is_enabled {
+            return Err(Error::NotEnabled);
+        }
+        let user = self.user(name).filter(|user| !user.no_password);
+        user.map(drop).ok_or(Error::AuthenticationFailed)
+    }
+
     /// The user of a request, with the rights of the present roles.
     #[must_use]
     pub fn requester<'s>(&'s self, info: &'s AuthInfo) -> Requester<'s> {

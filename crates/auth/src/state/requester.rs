@@ -12,6 +12,7 @@ pub struct Requester<'s> {
     info: &'s AuthInfo,
     /// `None` if there is no such user.
     account: Option<&'s Account>,
+    covers: fn(&KeySet, &[u8], &[u8]) -> bool,
 }
 
 impl<'s> Requester<'s> {
@@ -21,6 +22,17 @@ impl<'s> Requester<'s> {
             state,
             info,
             account: account.flatten().map(|account| &**account),
+            covers: KeySet::covers,
+        }
+    }
+
+    /// Judges a range whose end is before its start as etcd does, which denies some of them
+    /// although the user has the permission for their first key.
+    #[must_use]
+    pub fn as_in_etcd(self) -> Requester<'s> {
+        Requester {
+            covers: KeySet::covers_as_in_etcd,
+            ..self
         }
     }
 
@@ -119,7 +131,7 @@ impl<'s> Requester<'s> {
             return Ok(());
         }
         let account = self.account.ok_or(Error::PermissionDenied)?;
-        if account.is_root() || account.keys(access).covers(key, range_end) {
+        if account.is_root() || (self.covers)(account.keys(access), key, range_end) {
             Ok(())
         } else {
             Err(Error::PermissionDenied)
