@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use ferrod_node::{ConfChange, ConfChangeKind, DropReason};
 use ferrod_proto::ApiError;
-use ferrod_store::{Member, MemberChange};
+use ferrod_store::{ClusterLevel, Member, MemberChange};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
@@ -175,6 +175,22 @@ pub fn to_member_change(change: &ConfChange) -> Option<MemberChange> {
         },
         ConfChangeKind::AddVoter | ConfChangeKind::Remove => MemberChange::Add(member),
     })
+}
+
+/// Returns the change that a member with this limit of learners must make of it.
+///
+/// etcd's entries contain no limit: each member uses its own, so it must be the same on all.
+pub(crate) fn with_own_limit(
+    change: MemberChange,
+    level: ClusterLevel,
+    learners_max: usize,
+) -> MemberChange {
+    match change {
+        MemberChange::Add(member) if member.is_learner && level >= ClusterLevel::ETCD_PEERS => {
+            MemberChange::AddLearner(member, learners_max)
+        }
+        change => change,
+    }
 }
 
 #[cfg(test)]

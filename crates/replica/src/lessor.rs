@@ -8,7 +8,9 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use ferrod_env::{Clock, Mutant, mutated};
-use ferrod_lease::{Checkpoint, CheckpointId, Deadlines, ExpiryOptions, LeaseId, Renewal};
+use ferrod_lease::{
+    Checkpoint, CheckpointId, Deadlines, ExpiryOptions, Grant, LeaseId, Renewal, Ttl, dated,
+};
 use ferrod_node::{Role, SoftState, Term};
 use ferrod_store::{ApplyResult, Effect, SharedLeases};
 use parking_lot::Mutex;
@@ -38,6 +40,8 @@ pub struct Lessor {
     /// The election timeout, which a new leader adds to the time of each lease.
     extension: Duration,
     options: ExpiryOptions,
+    /// The shortest time to live, in seconds.
+    ttl_min: i64,
     phase: Mutex<LeaderPhase>,
     /// Signals that a lease was removed, or the leadership has changed.
     revoked: Notify,
@@ -73,6 +77,7 @@ impl Lessor {
             leases,
             extension,
             options,
+            ttl_min: 0,
             phase,
             revoked: Notify::new(),
             clock: None,
@@ -85,6 +90,27 @@ impl Lessor {
     pub fn with_dates(self, clock: Arc<dyn Clock>) -> Lessor {
         let clock = Some(clock);
         Lessor { clock, ..self }
+    }
+
+    /// Gives each lease at least so many seconds. The grants of an etcd contain the time that the
+    /// client has asked for, and each member raises it to its own minimum.
+    #[must_use]
+    pub fn with_ttl_min(self, ttl_min: i64) -> Lessor {
+        Lessor { ttl_min, ..self }
+    }
+
+    /// The time to live of a lease that is stored with this one.
+    pub fn ttl_of(&self, id: LeaseId, stored: Ttl) -> Ttl {
+        // Only a ferrod grants these, and all leaders must read their stamps with the same time.
+        if dated::is_dated(id) {
+            return stored;
+        }
+        Ttl::new(stored.seconds(), self.ttl_min).unwrap_or(Ttl::MAX)
+    }
+
+    fn raised(&self, grant: Grant) -> Grant {
+        let ttl = self.ttl_of(grant.id, grant.ttl);
+        Grant { ttl, ..grant }
     }
 
     fn wall(&self) -> Option<Duration> {
@@ -142,7 +168,7 @@ impl Lessor {
     pub fn on_applied(&self, effect: &Effect, now: Duration) {
         if let LeaderPhase::Leading { deadlines, .. } = &mut *self.phase.lock() {
             match effect {
-                Effect::Granted(id, ttl) => deadlines.grant(*id, *ttl, now),
+                Effect::Granted(id, ttl) => deadlines.grant(*id, self.ttl_of(*id, *ttl), now),
                 Effect::Revoked(id) => deadlines.revoke(*id),
                 Effect::Checkpointed(all) => {
                     let cleared = all.iter().filter(|(_, remaining)| remaining.is_none());
@@ -216,6 +242,27 @@ impl Lessor {
         max: usize,
         offer: impl FnOnce(Term, Vec<Checkpoint>),
     ) -> usize {
+        self.record_at(now, self.wall(), max, offer)
+    }
+
+    /// As [`Lessor::record`], but the stamps of dated leases stay due. An etcd that leads would take
+    /// them for the remaining time.
+    pub fn record_without_stamps(
+        &self,
+        now: Duration,
+        max: usize,
+        offer: impl FnOnce(Term, Vec<Checkpoint>),
+    ) -> usize {
+        self.record_at(now, None, max, offer)
+    }
+
+    fn record_at(
+        &self,
+        now: Duration,
+        wall: Option<Duration>,
+        max: usize,
+        offer: impl FnOnce(Term, Vec<Checkpoint>),
+    ) -> usize {
         let LeaderPhase::Leading {
             term, deadlines, ..
         } = &mut *self.phase.lock()
@@ -223,7 +270,7 @@ impl Lessor {
             return 0;
         };
         let mut due = deadlines.checkpoints_due(now, max);
-        if let Some(wall) = self.wall() {
+        if let Some(wall) = wall {
             due.extend(deadlines.stamps_due(now, wall, max - due.len()));
         }
         let count = due.len();
@@ -294,18 +341,18 @@ impl Lessor {
             Some(last) if slice.len() == LOAD_SLICE => Load::From(Some(last.id)),
             _ => Load::Complete,
         };
-        deadlines.load(slice);
+        deadlines.load(slice.into_iter().map(|grant| self.raised(grant)));
     }
 
     fn load_one(&self, deadlines: &mut Deadlines, id: LeaseId) {
         let leases = self.leases.read();
         if let Some(lease) = leases.get(id) {
-            let grant = ferrod_lease::Grant {
+            let grant = Grant {
                 id,
                 ttl: lease.ttl(),
                 checkpoint: lease.checkpoint(),
             };
-            deadlines.load([grant]);
+            deadlines.load([self.raised(grant)]);
         }
     }
 }

@@ -7,6 +7,8 @@
 mod install;
 mod quota;
 mod slow_entry;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +35,7 @@ use ferrod_watch::EventBatch;
 
 pub use quota::StorageQuota;
 
-use crate::conf_changes::{log, to_member_change};
+use crate::conf_changes::{log, to_member_change, with_own_limit};
 use crate::watch::event_batch;
 use crate::{
     CompletedRequest, CompletionQueue, ConfChangeOutcome, ConfChanges, Lessor, PendingRequests,
@@ -82,6 +84,8 @@ pub struct Replica {
     /// The time that the running compaction has spent on the key index.
     indexing: Option<Duration>,
     summaries: Arc<StartSummaries>,
+    /// Limit of the number of learners, for entries that contain none.
+    learners_max: usize,
 }
 
 impl StateMachine for Replica {
@@ -191,6 +195,16 @@ impl Replica {
             leader: MemberId::NONE,
             indexing: None,
             summaries: Arc::default(),
+            learners_max: 1,
+        }
+    }
+
+    /// Sets the limit of learners for the entries of etcd, instead of its default of one.
+    #[must_use]
+    pub fn with_learners_max(self, learners_max: usize) -> Replica {
+        Replica {
+            learners_max,
+            ..self
         }
     }
 
@@ -204,6 +218,7 @@ impl Replica {
     /// that cannot be decoded.
     fn member_change(&self, change: &CommittedChange) -> Result<MemberChange, ApiError> {
         let wanted = to_member_change(&change.change).ok_or(ApiError::MemberNotFound)?;
+        let wanted = with_own_limit(wanted, self.parts.store.level(), self.learners_max);
         self.parts.store.check_member_change(&wanted)?;
         Ok(wanted)
     }
@@ -318,11 +333,17 @@ impl Replica {
             false => (Recipient::Waiting, None),
         };
         let is_start = matches!(entry.request, Some(Request::ClusterMemberAttrSet(_)));
-        let applied = self
+        let mut applied = self
             .parts
             .store
             .apply_for(entry, recipient)
             .map_err(failed)?;
+        if let Ok(Answer::Authenticate(login)) = &mut applied.answer
+            && !login.token.is_empty()
+        {
+            // etcd knows the token of this secret only with the index of the entry before.
+            login.token = format!("{}.{}", login.token, index.0 - 1);
+        }
         if is_start {
             self.summaries.push(index, self.parts.store.summary());
         }

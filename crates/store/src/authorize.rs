@@ -2,7 +2,9 @@
 //!
 //! [`entry`] checks each request in the log before it changes anything, and the result is the same
 //! on every member. The `match` has no `_` arm, so a new kind of request does not compile before it
-//! has a check. The other functions check reads, which do not go through the log.
+//! has a check. [`entry_as_in_etcd`] takes its place from
+//! [`ClusterLevel::ETCD_PEERS`](crate::ClusterLevel::ETCD_PEERS) on. The other functions check
+//! reads, which do not go through the log.
 //!
 //! They see everything that a request can reach: previous values, comparisons, both branches of a
 //! transaction and of all nested ones, and keys that are attached to a lease.
@@ -61,6 +63,29 @@ pub(crate) fn entry(
     }
 }
 
+/// Checks a request in the log as etcd does: only keys, the keys of leases, and users and roles need
+/// rights there. The proposer checks all else, because etcd's own requests have no user.
+pub(crate) fn entry_as_in_etcd(
+    requester: &Requester<'_>,
+    leases: &Leases,
+    request: &Request,
+) -> Result<(), Error> {
+    let requester = &requester.as_in_etcd();
+    match request {
+        Request::Txn(r) => txn_keys(requester, leases, r),
+        Request::LeaseRevoke(r) => lease_keys(requester, leases, LeaseId(r.id), KeyAccess::Write),
+        Request::Compaction(_)
+        | Request::LeaseGrant(_)
+        | Request::LeaseCheckpoint(_)
+        | Request::Alarm(_)
+        | Request::ClusterVersionSet(_)
+        | Request::ClusterMemberAttrSet(_)
+        | Request::DowngradeInfoSet(_)
+        | Request::DowngradeVersionTest(_) => Ok(()),
+        _ => entry(requester, leases, request),
+    }
+}
+
 /// Checks a range.
 ///
 /// # Errors
@@ -77,6 +102,10 @@ pub fn range(requester: &Requester<'_>, request: &RangeRequest) -> Result<(), Er
 pub fn txn(requester: &Requester<'_>, leases: &Leases, request: &TxnRequest) -> Result<(), Error> {
     // Even an empty transaction needs a user.
     requester.check_known()?;
+    txn_keys(requester, leases, request)
+}
+
+fn txn_keys(requester: &Requester<'_>, leases: &Leases, request: &TxnRequest) -> Result<(), Error> {
     for compare in &request.compare {
         requester.check_keys(KeyAccess::Read, &compare.key, &compare.range_end)?;
     }
@@ -85,7 +114,7 @@ pub fn txn(requester: &Requester<'_>, leases: &Leases, request: &TxnRequest) -> 
             Some(request_op::Request::RequestRange(r)) => range(requester, r)?,
             Some(request_op::Request::RequestPut(r)) => put(requester, leases, r)?,
             Some(request_op::Request::RequestDeleteRange(r)) => delete_range(requester, r)?,
-            Some(request_op::Request::RequestTxn(r)) => txn(requester, leases, r)?,
+            Some(request_op::Request::RequestTxn(r)) => txn_keys(requester, leases, r)?,
             None => {}
         }
     }
@@ -104,6 +133,15 @@ pub fn attached_keys(
     access: KeyAccess,
 ) -> Result<(), Error> {
     requester.check_known()?;
+    lease_keys(requester, leases, id, access)
+}
+
+fn lease_keys(
+    requester: &Requester<'_>,
+    leases: &Leases,
+    id: LeaseId,
+    access: KeyAccess,
+) -> Result<(), Error> {
     let Some(lease) = leases.get(id) else {
         return Ok(());
     };

@@ -56,8 +56,12 @@ impl ClusterView {
     }
 
     pub(crate) fn publish(&self, cluster: Cluster, level: ClusterLevel) {
-        self.level.store(level.0, Ordering::Release);
+        self.publish_level(level);
         self.current.store(Arc::new(cluster));
+    }
+
+    pub(crate) fn publish_level(&self, level: ClusterLevel) {
+        self.level.store(level.0, Ordering::Release);
     }
 }
 

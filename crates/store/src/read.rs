@@ -95,6 +95,29 @@ pub fn read_txn(
     }
 }
 
+/// Checks the revisions of the ranges on the top level of a transaction, in the branch that it would
+/// take on the newest view.
+///
+/// # Errors
+/// [`Error::Refused`] if one is compacted or in the future; [`Error::Storage`].
+pub fn check_ranges(reader: &mut Reader, request: &TxnRequest) -> Result<(), Error> {
+    loop {
+        let view = reader.view();
+        let mut rows = ReadView::new(reader, &view);
+        let ops = match txn::compare::all_hold(&mut rows, &request.compare) {
+            Ok(true) => &request.success,
+            Ok(false) => &request.failure,
+            // A compaction has removed rows of this view.
+            Err(Error::Refused(_)) if reader.view().compacted() > view.compacted() => continue,
+            Err(error) => return Err(error),
+        };
+        return ops.iter().try_for_each(|op| match &op.request {
+            Some(Request::RequestRange(range)) => txn::check_range(&mut rows, range),
+            _ => Ok(()),
+        });
+    }
+}
+
 fn read_in(rows: &mut ReadView<'_>, request: &TxnRequest) -> Result<TxnResponse, Error> {
     let path = txn::choose(rows, request)?;
     txn::check(rows, request, &path)?;

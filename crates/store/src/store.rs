@@ -2,6 +2,7 @@
 
 mod install;
 mod membership;
+mod ranges;
 mod requests;
 mod summary;
 mod users;
@@ -18,7 +19,6 @@ use ferrod_mvcc::backend::{Backend, Bucket};
 use ferrod_mvcc::{EntryId, Flusher, KeySpace, KeySpaceOptions, View};
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{AlarmType, internal_raft_request::Request};
-use ferrod_proto::nested::{decode_entry, has_unknown_request};
 use parking_lot::RwLock;
 
 pub use membership::MemberChange;
@@ -26,7 +26,8 @@ pub use summary::Summary;
 
 use crate::recover::{self, Attachments};
 use crate::{
-    Answer, ApplyResult, Cluster, ClusterLevel, ClusterView, Error, Recipient, authorize, quota,
+    Answer, ApplyResult, Cluster, ClusterLevel, ClusterView, Error, Recipient, authorize, payload,
+    quota,
 };
 
 /// The leases. Any thread may read them, only the store changes them.
@@ -135,13 +136,7 @@ impl Store {
     /// [`Error::Malformed`] if the payload cannot be decoded, or has a request of an unknown kind.
     /// The member must stop.
     pub fn decode(payload: bytes::Bytes) -> Result<LogEntry, Error> {
-        let entry = decode_entry(payload.clone()).map_err(|e| Error::Malformed {
-            what: "log entry".into(),
-            reason: e.to_string(),
-        })?;
-        if has_unknown_request(&payload) {
-            return Err(unknown_request());
-        }
+        let entry = payload::decode(&payload)?;
         let Some(header) = entry.header else {
             return Ok(LogEntry {
                 id: entry.id,
@@ -165,9 +160,7 @@ impl Store {
     /// # Errors
     /// One for which [`Error::is_from_newer_version`] is true.
     pub fn check_known(payload: &bytes::Bytes) -> Result<(), Error> {
-        if has_unknown_request(payload) {
-            return Err(unknown_request());
-        }
+        payload::check_kind(payload)?;
         ClusterLevel::in_payload(payload).map_or(Ok(()), ClusterLevel::check_supported)
     }
 
@@ -186,11 +179,36 @@ impl Store {
         }
     }
 
+    /// The level whose rules hold for the next entry.
+    pub fn level(&self) -> ClusterLevel {
+        self.level
+    }
+
+    /// Raises the level without an entry, because the log is that of an etcd. Never lowers it.
+    ///
+    /// The level holds from the next entry on, and readers see it at once. It is stored with the
+    /// next published state, so no entry that it has held for is durable without it.
+    ///
+    /// # Panics
+    /// If this program does not support the level.
+    pub fn adopt_level(&mut self, level: ClusterLevel) {
+        assert!(level <= ClusterLevel::SUPPORTED, "unknown level {level}");
+        if level > self.level {
+            self.set_level(level);
+            self.published.publish_level(level);
+        }
+    }
+
+    /// Whether entries are applied exactly as etcd applies them.
+    fn follows_etcd(&self) -> bool {
+        self.level >= ClusterLevel::ETCD_PEERS
+    }
+
     /// Applies an entry. A refused request is a normal result, the same on every member.
     ///
     /// # Errors
     /// [`Error::Storage`] if this member's storage fails, [`Error::Malformed`] if the entry raises
-    /// the cluster to a level that is not supported. The member must stop.
+    /// the cluster to a level that is not supported, or only etcd can apply it. The member must stop.
     pub fn apply(&mut self, entry: LogEntry) -> Result<ApplyResult, Error> {
         self.apply_for(entry, Recipient::Waiting)
     }
@@ -209,18 +227,34 @@ impl Store {
         let Some(request) = request else {
             return Ok(ApplyResult::answer(Answer::Stored));
         };
+        if let Some(writes) = self.without_ranges(&request) {
+            return self.txn_as_in_3_6(&by, request, writes, recipient);
+        }
+        self.apply_request(&by, request, recipient)
+    }
+
+    /// Checks the alarms and the rights of the user, and applies a request that they allow.
+    fn apply_request(
+        &mut self,
+        by: &AuthInfo,
+        request: Request,
+        recipient: Recipient,
+    ) -> Result<ApplyResult, Error> {
         if let Some(error) = self.forbidden(&request) {
             return Ok(ApplyResult::refused(error));
         }
         let auth = &self.cluster.auth;
+        let check = match self.follows_etcd() {
+            true => authorize::entry_as_in_etcd,
+            false => authorize::entry,
+        };
         if auth.is_enabled()
-            && let Err(error) =
-                authorize::entry(&auth.requester(&by), &self.leases.read(), &request)
+            && let Err(error) = check(&auth.requester(by), &self.leases.read(), &request)
         {
             return Ok(ApplyResult::refused(authorize::api_error(error)));
         }
         let cost = cost(&request);
-        match self.carry_out(&by, request, recipient) {
+        match self.carry_out(by, request, recipient) {
             Err(Error::Refused(error)) => Ok(ApplyResult::refused(error)),
             Ok(applied) => Ok(ApplyResult { cost, ..applied }),
             Err(error) => Err(error),
@@ -305,10 +339,6 @@ impl Store {
     fn put_meta(&mut self, key: &[u8], value: bytes::Bytes) {
         self.keyspace.put_row(Bucket::Meta, key, value);
     }
-}
-
-fn unknown_request() -> Error {
-    Error::from_newer_version("a request of an unknown kind".to_owned())
 }
 
 /// Bytes that a request counts for against the quota; zero if it stores nothing.

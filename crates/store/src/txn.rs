@@ -80,7 +80,7 @@ pub(crate) fn check(rows: &mut dyn Rows, txn: &TxnRequest, path: &TxnPath) -> Re
 ///
 /// A negative revision does not mean "latest" here. It is refused as compacted, except for -1
 /// before the first compaction.
-fn check_range(rows: &mut dyn Rows, range: &RangeRequest) -> Result<(), Error> {
+pub(crate) fn check_range(rows: &mut dyn Rows, range: &RangeRequest) -> Result<(), Error> {
     query(range)?;
     match range.revision {
         0 => Ok(()),

@@ -59,6 +59,13 @@ impl Cluster {
         MinorVersion::parse(self.version.as_deref()?)
     }
 
+    /// Whether the etcds of a cluster of this version write even if a range on the top level of the
+    /// transaction is refused.
+    pub fn ignores_ranges_in_txns(&self) -> bool {
+        let version = self.decided_version();
+        version.is_some_and(|version| matches!((version.major, version.minor), (3, 5 | 6)))
+    }
+
     /// The version to which the cluster is being downgraded.
     pub fn downgrade_target(&self) -> Option<MinorVersion> {
         MinorVersion::parse(self.downgrade.as_deref()?)

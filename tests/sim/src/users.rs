@@ -16,6 +16,7 @@ use ferrod_proto::etcdserverpb::{
     AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest, AuthUserAddRequest,
     AuthUserDeleteRequest, AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
 };
+use ferrod_store::ClusterLevel;
 
 pub(super) use rights::{Decision, Decisions, ReadDecision};
 
@@ -117,7 +118,9 @@ impl Users {
                     range_end: range_end.into(),
                 }),
             }),
-            85..98 => Request::AuthRoleRevokePermission(AuthRoleRevokePermissionRequest {
+            // From there on, rights are checked by etcd's rules.
+            85..87 => ClusterLevel::ETCD_PEERS.to_request(),
+            87..98 => Request::AuthRoleRevokePermission(AuthRoleRevokePermissionRequest {
                 role,
                 key: key.into(),
                 range_end: range_end.into(),

@@ -219,3 +219,32 @@ fn a_new_leader_lists_leases_by_deadline_at_once() {
     let expected: Vec<_> = (1..=count).rev().map(LeaseId).collect();
     assert!(lessor.by_deadline() == Some(expected));
 }
+
+/// An etcd logs the time that its client has asked for.
+#[test]
+fn a_short_lease_gets_the_minimum_from_every_leader() {
+    let leases: SharedLeases = Arc::new(RwLock::new(Leases::new()));
+    let leader = || lessor(&leases).with_ttl_min(5);
+    let first = leader();
+    lead(&first, 2, 0);
+    let ttl = Ttl::new(1, 0).unwrap();
+    leases.write().grant(LEASE, ttl).unwrap();
+    first.on_applied(&Effect::Granted(LEASE, ttl), at(0));
+    assert_eq!(first.expired(at(4), 9), Some((Term(2), vec![])));
+    assert_eq!(first.renew(LEASE, at(4)).0, KeepAliveResult::Renewed(5));
+    let second = leader();
+    lead(&second, 3, 10);
+    assert_eq!(second.remaining(LEASE, at(10 + EXTENSION)), Some(5));
+}
+
+#[test]
+fn stamps_stay_due_while_they_are_left_out() {
+    let leases: SharedLeases = Arc::new(RwLock::new(Leases::new()));
+    let leader = lessor(&leases).with_dates(Arc::new(ferrod_env::RealClock::new()));
+    lead(&leader, 2, 0);
+    let ttl = Ttl::new(60, 0).unwrap();
+    let id = dated::new_id(7, ttl, 0, false);
+    leader.on_applied(&Effect::Granted(id, ttl), at(0));
+    assert_eq!(leader.record_without_stamps(at(1), 9, |_, _| {}), 0);
+    assert_eq!(leader.record(at(1), 9, |_, _| {}), 1);
+}

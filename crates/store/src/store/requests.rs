@@ -44,8 +44,8 @@ impl Store {
         if request.id == 0 {
             return Err(ApiError::LeaseNotFound.into());
         }
-        // The proposing member has raised the TTL to the minimum, because that is a setting, which
-        // may differ between members.
+        // The minimum is a setting, which may differ between members. A ferrod raises the TTL before
+        // it proposes a grant, and that of an etcd's grant whenever it uses it.
         let ttl = Ttl::new(request.ttl, 0).map_err(lease_error)?;
         let id = LeaseId(request.id);
         self.leases.write().grant(id, ttl).map_err(lease_error)?;

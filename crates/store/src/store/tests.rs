@@ -1,6 +1,7 @@
 //! Tests of the whole store: scripts with expected responses, random requests compared with a
 //! model, crashes, and hostile entries.
 
+mod etcd_rules;
 mod generate;
 mod hostile;
 mod model;

@@ -1,7 +1,7 @@
 //! Applies requests about users and roles. Their rows are those of etcd, so that backups can be
 //! restored by either.
 
-use ferrod_auth::{AuthInfo, AuthState, PasswordHash, Permission, TokenChange};
+use ferrod_auth::{AuthInfo, AuthState, PasswordHash, Permission, TokenChange, TokenSecret};
 use ferrod_mvcc::backend::{Bucket, KEY_BYTES_MAX};
 use ferrod_proto::ApiError;
 use ferrod_proto::authpb;
@@ -67,6 +67,9 @@ impl Store {
         by: &AuthInfo,
         request: InternalAuthenticateRequest,
     ) -> Applied {
+        if self.follows_etcd() && !TokenSecret::is_digest(&request.simple_token) {
+            return self.authenticate_as_in_etcd(request);
+        }
         self.auth().check_login(&request.name, by.revision)?;
         let answer = AuthenticateResponse {
             header: self.header(),
@@ -80,12 +83,31 @@ impl Store {
         Ok(applied.with_effect(Effect::Auth(Some(issued))))
     }
 
+    /// The entry contains the secret itself, or none if tokens are signed. So does the response,
+    /// which still needs the index.
+    fn authenticate_as_in_etcd(&mut self, request: InternalAuthenticateRequest) -> Applied {
+        self.auth().check_login_as_in_etcd(&request.name)?;
+        let secret = TokenSecret::in_entry(&request.simple_token);
+        let issued = secret.map(|secret| TokenChange::Issued {
+            username: request.name,
+            entry: secret.to_entry(),
+        });
+        let answer = AuthenticateResponse {
+            header: self.header(),
+            token: request.simple_token,
+        };
+        let applied = ApplyResult::answer(Answer::Authenticate(answer));
+        Ok(applied.with_effect(Effect::Auth(issued)))
+    }
+
     pub(super) fn add_user(&mut self, request: &AuthUserAddRequest) -> Applied {
-        check_len(&request.name)?;
+        self.check_len(&request.name)?;
         let options = request.options.unwrap_or_default();
-        let password = match options.no_password {
+        // etcd looks at the password last.
+        let is_refused = request.name.is_empty() || self.auth().user(&request.name).is_some();
+        let password = match options.no_password || (is_refused && self.follows_etcd()) {
             true => None,
-            false => password(&request.hashed_password)?,
+            false => self.password(&request.password, &request.hashed_password)?,
         };
         self.auth()
             .add_user(&request.name, password, options.no_password)?;
@@ -106,7 +128,11 @@ impl Store {
     }
 
     pub(super) fn change_password(&mut self, request: AuthUserChangePasswordRequest) -> Applied {
-        let password = password(&request.hashed_password)?;
+        let user = self.cluster.auth.user(&request.name);
+        let password = match user.is_none_or(|user| user.no_password) && self.follows_etcd() {
+            true => None,
+            false => self.password(&request.password, &request.hashed_password)?,
+        };
         self.auth().change_password(&request.name, password)?;
         self.put_user(&request.name);
         let header = self.header();
@@ -152,7 +178,7 @@ impl Store {
     }
 
     pub(super) fn add_role(&mut self, request: &AuthRoleAddRequest) -> Applied {
-        check_len(&request.name)?;
+        self.check_len(&request.name)?;
         self.auth().add_role(&request.name)?;
         self.put_role(&request.name);
         let header = self.header();
@@ -261,18 +287,36 @@ impl Store {
         self.keyspace
             .put_row(Bucket::AuthRoles, name.as_bytes(), row);
     }
-}
 
-/// Refuses a name that cannot be the key of a row. etcd's limit is higher.
-fn check_len(name: &str) -> Result<(), ApiError> {
-    if name.len() > KEY_BYTES_MAX {
-        return Err(ApiError::RequestTooLarge);
+    /// Checks that a new name can be the key of a row. etcd's limit is higher, so beside an etcd a
+    /// refusal would make the members differ.
+    fn check_len(&self, name: &str) -> Result<(), Error> {
+        match name.len() > KEY_BYTES_MAX {
+            false => Ok(()),
+            true if self.follows_etcd() => Err(needs_etcd(format!(
+                "it adds a user or a role whose name is not UTF-8, or longer than {KEY_BYTES_MAX} bytes"
+            ))),
+            true => Err(ApiError::RequestTooLarge.into()),
+        }
     }
-    Ok(())
+
+    /// The hash in a request; `None` if it is empty, so that no password is right.
+    fn password(&self, plain: &str, hashed: &str) -> Result<Option<PasswordHash>, Error> {
+        if !self.follows_etcd() {
+            let hash = (!hashed.is_empty()).then(|| PasswordHash::from_entry(hashed));
+            return Ok(hash.transpose()?);
+        }
+        if hashed.is_empty() && !plain.is_empty() {
+            let reason = "it contains a password instead of its hash, as before etcd 3.5";
+            return Err(needs_etcd(reason.to_owned()));
+        }
+        let hash = PasswordHash::from_entry_as_in_etcd(hashed)?;
+        Ok(Some(hash).filter(|hash| !hash.as_stored().is_empty()))
+    }
 }
 
-/// The hash in a request; `None` if it is empty, so that no password is right.
-fn password(entry: &str) -> Result<Option<PasswordHash>, ferrod_auth::Error> {
-    let hash = || PasswordHash::from_entry(entry);
-    (!entry.is_empty()).then(hash).transpose()
+/// The error for an entry that etcd applies, and ferrod cannot.
+fn needs_etcd(reason: String) -> Error {
+    let what = "etcd's log entry".to_owned();
+    Error::Malformed { what, reason }
 }

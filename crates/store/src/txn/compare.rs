@@ -11,7 +11,7 @@ use crate::convert::read_error;
 use crate::rows::Rows;
 
 /// Whether every comparison succeeds. An empty list succeeds.
-pub(super) fn all_hold(rows: &mut dyn Rows, compares: &[Compare]) -> Result<bool, Error> {
+pub(crate) fn all_hold(rows: &mut dyn Rows, compares: &[Compare]) -> Result<bool, Error> {
     for compare in compares {
         if !holds(rows, compare)? {
             return Ok(false);

@@ -13,6 +13,7 @@ use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{
     DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest, request_op,
 };
+use ferrod_store::ClusterLevel;
 
 /// A request of the log, and what became of it.
 #[derive(Debug, Clone)]
@@ -102,6 +103,8 @@ fn is_denial(outcome: &Result<(), ApiError>) -> bool {
 #[derive(Debug, Clone)]
 struct Rights {
     is_enabled: bool,
+    /// Whether only keys, users and roles need rights in the log.
+    follows_etcd: bool,
     revision: u64,
     /// The roles of each user.
     users: BTreeMap<String, BTreeSet<String>>,
@@ -113,6 +116,7 @@ impl Default for Rights {
     fn default() -> Rights {
         Rights {
             is_enabled: false,
+            follows_etcd: false,
             revision: 1,
             users: BTreeMap::new(),
             roles: BTreeMap::new(),
@@ -155,13 +159,18 @@ impl Rights {
             Request::Txn(r) => needs.txn(r),
             Request::LeaseGrant(_) => {}
             Request::LeaseRevoke(_) => needs.a_lease = true,
+            Request::Compaction(_)
+            | Request::LeaseCheckpoint(_)
+            | Request::Alarm(_)
+            | Request::ClusterMemberAttrSet(_) => return Some(is_root || self.follows_etcd),
             _ => return Some(is_root),
         }
         let is_recent = needs.keys.is_empty() || by.revision >= self.revision;
         let may = |(kind, key, end): &(i32, Bytes, Bytes)| {
             is_root || points(key, end).all(|point| self.has(&by.username, *kind, &point))
         };
-        let allowed = by.revision > 0 && is_recent && needs.keys.iter().all(may);
+        let is_known = by.revision > 0 || (self.follows_etcd && needs.keys.is_empty());
+        let allowed = is_known && is_recent && needs.keys.iter().all(may);
         (!allowed || is_root || !needs.a_lease).then_some(allowed)
     }
 
@@ -178,6 +187,10 @@ impl Rights {
     fn change(&mut self, request: &Request) -> Option<bool> {
         let is_guarded = |name: &str| self.is_enabled && name == ROOT;
         let done = match request {
+            _ if *request == ClusterLevel::ETCD_PEERS.to_request() => {
+                self.follows_etcd = true;
+                return Some(true);
+            }
             Request::AuthEnable(_) => {
                 let root = self.users.get(ROOT);
                 let may_enable = root.is_some_and(|roles| roles.contains(ROOT));

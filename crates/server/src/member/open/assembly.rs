@@ -231,6 +231,7 @@ impl SharedParts {
             config.raft.election_timeout,
             settings::lease_expiry(config),
         )
+        .with_ttl_min(config.lease_ttl_min().as_secs().cast_signed())
         .with_dates(clock.clone());
         let recovery = RecoveryState::new(
             config.member_dir(),
@@ -293,6 +294,7 @@ impl SharedParts {
             clock: self.clock.clone(),
             metrics: self.metrics.clone(),
         })
+        .with_learners_max(config.cluster.learners_max)
     }
 
     /// Starts the audit log, if there is one.

@@ -128,7 +128,7 @@ fn validated(line: &str) -> Result<(), ApiError> {
     }
 }
 
-fn request(line: &str) -> Request {
+pub(super) fn request(line: &str) -> Request {
     let mut words = line.split_whitespace().peekable();
     let words = &mut words;
     let request = match words.next().unwrap() {

@@ -168,6 +168,12 @@ impl Session {
     ///
     /// `self` may hold any earlier part of the same log.
     pub(super) fn install_from(&mut self, leader: &mut Session) {
+        self.receive_from(leader);
+        assert_eq!(self.state(), leader.state());
+    }
+
+    /// The same without a comparison of the states.
+    pub(super) fn receive_from(&mut self, leader: &mut Session) {
         leader.flush();
         let export = leader.store.keyspace().views().export(1_000_000).unwrap();
         let conf_state = StoredConfState::in_export(export.head()).unwrap();
@@ -177,7 +183,6 @@ impl Session {
         self.store.install(index).unwrap();
         self.index = index;
         self.unflushed.clear();
-        assert_eq!(self.state(), leader.state());
     }
 
     pub(super) fn state(&mut self) -> State {

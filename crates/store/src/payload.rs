@@ -1,0 +1,35 @@
+//! Decodes the payload of a normal entry, whichever program has proposed it.
+
+mod lenient;
+mod v2;
+
+use bytes::Bytes;
+use ferrod_proto::etcdserverpb::InternalRaftRequest;
+use ferrod_proto::nested::{decode_entry, has_unknown_request};
+
+use crate::Error;
+
+/// Decodes a payload. See [`Store::decode`](crate::Store::decode) for the errors.
+pub(crate) fn decode(payload: &Bytes) -> Result<InternalRaftRequest, Error> {
+    let entry = match decode_entry(payload.clone()) {
+        Ok(entry) => entry,
+        Err(error) => match v2::announcement(payload) {
+            Some(entry) => return Ok(entry),
+            None => lenient::decode(payload).ok_or_else(|| Error::Malformed {
+                what: "log entry".into(),
+                reason: error.to_string(),
+            })?,
+        },
+    };
+    check_kind(payload)?;
+    Ok(entry)
+}
+
+/// Refuses a request of a kind that this version does not know.
+pub(crate) fn check_kind(payload: &Bytes) -> Result<(), Error> {
+    if has_unknown_request(payload) && v2::announcement(payload).is_none() {
+        let what = "a request of an unknown kind".to_owned();
+        return Err(Error::from_newer_version(what));
+    }
+    Ok(())
+}
