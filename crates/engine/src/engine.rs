@@ -1,6 +1,7 @@
 //! State that all threads of a member share.
 
 mod flush;
+mod hazards;
 mod lease_ids;
 mod leases;
 mod membership;
@@ -206,6 +207,23 @@ impl Engine {
     /// configured one.
     pub async fn barrier(&self, timeout: Option<Duration>) -> Result<(), RequestError> {
         self.barrier_by(None, timeout).await
+    }
+
+    /// As [`Engine::barrier`], before a proposal. Like that, it outlasts a change of the leader.
+    ///
+    /// # Errors
+    /// As [`Engine::barrier`].
+    pub async fn barrier_across_leaders(
+        &self,
+        timeout: Option<Duration>,
+    ) -> Result<(), RequestError> {
+        let deadline = self.clock.now() + self.limits.request_timeout;
+        loop {
+            match self.barrier(timeout).await {
+                Err(RequestError::Api(ApiError::LeaderChanged)) if self.clock.now() < deadline => {}
+                passed => return passed,
+            }
+        }
     }
 
     /// As [`Engine::barrier`], for a reader on the runtime with this queue. All its readers are

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_node::MemberId;
-use ferrod_proto::peer::{PeerResponse, peer_request};
+use ferrod_proto::peer::{PeerResponse, PromoteRequest, peer_request};
 
 use crate::error::RequestError;
 
@@ -44,6 +44,18 @@ pub trait Peers: Send + Sync {
     /// Sends a request over a connection that is kept until a request goes to another member. This
     /// suits requests to the leader.
     fn call(&self, to: MemberId, content: peer_request::Content) -> PendingResponse<'_>;
+
+    /// Asks the leader to promote a learner, as by [`Peers::call`]. An etcd also wants the token of
+    /// the client, as the client has sent it.
+    fn promote<'p>(
+        &'p self,
+        leader: MemberId,
+        learner: MemberId,
+        _token: Option<&'p str>,
+    ) -> PendingResponse<'p> {
+        let request = PromoteRequest { member: learner.0 };
+        self.call(leader, peer_request::Content::Promote(request))
+    }
 
     /// Sends a single request, to one of these URLs after the other.
     fn call_member<'a>(

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrod_lease::{Checkpoint, CheckpointId, LeaseId};
+use ferrod_lease::{Checkpoint, CheckpointId, LeaseId, dated};
 use ferrod_node::{MemberId, Role, Term};
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest};
@@ -18,7 +18,7 @@ use ferrod_proto::peer::{
 };
 use ferrod_proto::{ApiError, Code};
 use ferrod_replica::{CompletionQueue, KeepAliveResult, Outcome};
-use ferrod_requests::RequestError;
+use ferrod_requests::{PeerKind, PendingResponse, RequestError};
 use tokio::sync::{mpsc, oneshot};
 
 use super::Engine;
@@ -90,7 +90,7 @@ impl Engine {
                 let change = self.lessor.change();
                 let renewed = match self.lease_leader() {
                     LeaseLeader::This => self.renew_here(&[id]).await.map(|renewed| renewed[0]),
-                    LeaseLeader::Peer(_) => self.forward(id).await,
+                    LeaseLeader::Peer(leader) => self.forward(leader, id).await,
                     LeaseLeader::Unknown => Err(ApiError::NoLeader.into()),
                 };
                 match renewed {
@@ -125,13 +125,23 @@ impl Engine {
         leader: MemberId,
         request: peer_request::Content,
     ) -> Result<PeerResponse, RequestError> {
+        let response = self.peers.call(leader, request);
+        self.while_leading(leader, response).await
+    }
+
+    /// Waits for the response of the leader, as [`Engine::call_leader`] does.
+    pub(super) async fn while_leading(
+        &self,
+        leader: MemberId,
+        response: PendingResponse<'_>,
+    ) -> Result<PeerResponse, RequestError> {
         let replaced = async {
             while self.node.status().soft.leader == leader {
                 tokio::time::sleep(PAUSE).await;
             }
         };
         tokio::select! {
-            response = self.peers.call(leader, request) => response,
+            response = response => response,
             () = replaced => {
                 // The connection may be dead, and this member may lead again.
                 self.peers.disconnect(leader);
@@ -140,12 +150,36 @@ impl Engine {
         }
     }
 
-    async fn forward(&self, id: LeaseId) -> Result<KeepAliveResult, RequestError> {
+    async fn forward(
+        &self,
+        leader: MemberId,
+        id: LeaseId,
+    ) -> Result<KeepAliveResult, RequestError> {
+        if dated::is_dated(id) && self.peers.kind(leader) != Some(PeerKind::Ferrod) {
+            Box::pin(self.clear_stamp(id)).await?;
+        }
         let (reply, receiver) = oneshot::channel();
         let forwarded = ForwardedRenewal { id, reply };
         let sent = self.renewals.0.send(forwarded).await;
         sent.map_err(|_| ApiError::Stopped)?;
         receiver.await.map_err(|_| ApiError::Stopped)?
+    }
+
+    /// Clears the stamp of a dated lease, before an etcd renews it. That would leave the stamp, and
+    /// the next ferrod to lead would end the lease early.
+    async fn clear_stamp(&self, id: LeaseId) -> Result<(), RequestError> {
+        self.barrier(None).await?;
+        let stamp = self.leases.read().get(id).and_then(|l| l.checkpoint());
+        if stamp.is_some() {
+            let checkpoints = vec![LeaseCheckpoint {
+                id: id.0,
+                remaining_ttl: 0,
+            }];
+            let request = Request::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints });
+            self.propose_as_member(request, &Arc::default(), None)
+                .await?;
+        }
+        Ok(())
     }
 
     /// Renews leases if this member leads, and returns one result for each. A quorum has confirmed
@@ -239,7 +273,12 @@ impl Engine {
                     tracing::warn!(%error, "failed to record what is left of leases");
                 }
             };
-            if self.lessor.record(self.clock.now(), RECORDS_MAX, offer) < RECORDS_MAX {
+            let (lessor, now) = (&self.lessor, self.clock.now());
+            let count = match self.has_only_ferrods() {
+                true => lessor.record(now, RECORDS_MAX, offer),
+                false => lessor.record_without_stamps(now, RECORDS_MAX, offer),
+            };
+            if count < RECORDS_MAX {
                 return;
             }
         }
@@ -321,7 +360,7 @@ impl Engine {
         let lease = leases.get(id)?;
         Some(RemainingTtl {
             seconds,
-            granted: lease.ttl().seconds(),
+            granted: self.lessor.ttl_of(id, lease.ttl()).seconds(),
             keys: if keys {
                 lease.keys_from(b"").collect()
             } else {

@@ -5,9 +5,7 @@ use std::time::Duration;
 use ferrod_auth::AuthInfo;
 use ferrod_node::{DropReason, MemberId, Progress, Proposal, ProposalId, Role};
 use ferrod_proto::ApiError;
-use ferrod_proto::peer::{
-    PeerResponse, PromoteRequest, PromoteResponse, peer_request, peer_response,
-};
+use ferrod_proto::peer::{PeerResponse, PromoteRequest, PromoteResponse, peer_response};
 use ferrod_replica::Reachable;
 use ferrod_replica::{ConfChangeOutcome, to_conf_change};
 use ferrod_requests::RequestError;
@@ -15,9 +13,9 @@ use ferrod_store::MemberChange;
 use ferrod_store::authorize::api_error;
 use tokio::sync::oneshot;
 
-use super::Engine;
 use super::proposals::NO_LEADER_PAUSE;
 use super::withdrawal::Withdrawal;
+use super::{Engine, hazards};
 
 /// Limit of waiting until all committed entries are applied.
 const CATCH_UP_MAX: Duration = Duration::from_secs(1);
@@ -54,15 +52,16 @@ impl Engine {
     ) -> Result<(), RequestError> {
         loop {
             // Rights are not checked when this change is applied. A member without a connection may
-            // not know yet that a user has lost the right.
-            if self.cluster.load().auth.is_enabled() {
-                self.barrier(None).await?;
-                let cluster = self.cluster.load();
-                let checked = cluster.auth.requester(by).check_root();
-                checked.map_err(api_error)?;
+            // not know yet that a user has lost the right, or which roles the members have.
+            let has_only_ferrods = self.has_only_ferrods();
+            if self.cluster.auth_version().0 || !has_only_ferrods {
+                self.barrier_across_leaders(None).await?;
             }
+            let cluster = self.cluster.load();
+            cluster.auth.requester(by).check_root().map_err(api_error)?;
+            let change = hazards::check_change(change, &cluster.members, has_only_ferrods)?;
             let id = self.ids.next();
-            let entry = to_conf_change(id, change);
+            let entry = to_conf_change(id, &change);
             let mut wait = self.conf_changes.begin(id);
             let proposal = Proposal::conf_change(ProposalId(id), &entry);
             if self.node.propose(proposal).is_err() {
@@ -146,8 +145,22 @@ impl Engine {
         id: MemberId,
         timeout: Option<Duration>,
     ) -> Result<(), RequestError> {
+        self.promote_as(None, id, timeout).await
+    }
+
+    /// As [`Engine::promote`], for the client with this token. The caller has checked its rights,
+    /// but a leader that is an etcd checks them again.
+    ///
+    /// # Errors
+    /// Also that such a leader has refused the token.
+    pub async fn promote_as(
+        &self,
+        token: Option<&str>,
+        id: MemberId,
+        timeout: Option<Duration>,
+    ) -> Result<(), RequestError> {
         match self.promote_here(id, timeout).await {
-            Err(RequestError::Api(ApiError::NotLeader)) => self.promote_on_leader(id).await,
+            Err(RequestError::Api(ApiError::NotLeader)) => self.promote_on_leader(token, id).await,
             promoted => promoted,
         }
     }
@@ -174,11 +187,14 @@ impl Engine {
 
     /// Sends the request to the leader until it succeeds, the leader refuses the learner, or the
     /// time is up.
-    async fn promote_on_leader(&self, id: MemberId) -> Result<(), RequestError> {
+    async fn promote_on_leader(
+        &self,
+        token: Option<&str>,
+        id: MemberId,
+    ) -> Result<(), RequestError> {
         let (mut last, mut has_asked) = (ApiError::Timeout, false);
         let asking = async {
             loop {
-                let request = peer_request::Content::Promote(PromoteRequest { member: id.0 });
                 let leader = self.node.status().soft.leader.known();
                 let Some(leader) = leader.filter(|leader| *leader != self.member) else {
                     last = ApiError::NoLeader;
@@ -186,7 +202,8 @@ impl Engine {
                     continue;
                 };
                 last = ApiError::Timeout;
-                match self.call_leader(leader, request).await {
+                let asked = self.peers.promote(leader, id, token);
+                match self.while_leading(leader, asked).await {
                     // The response to the client contains the members as this one knows them, so it
                     // must have applied the change.
                     Ok(_) => return self.barrier(None).await,
@@ -197,7 +214,10 @@ impl Engine {
                     Err(RequestError::Api(
                         error @ (ApiError::MemberNotFound
                         | ApiError::LearnerNotReady
-                        | ApiError::NotLearner),
+                        | ApiError::NotLearner
+                        | ApiError::UserNameIsEmpty
+                        | ApiError::InvalidAuthToken
+                        | ApiError::PermissionDenied),
                     )) => return Err(error.into()),
                     Err(_) => tokio::time::sleep(NO_LEADER_PAUSE).await,
                 }

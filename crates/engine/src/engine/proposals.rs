@@ -17,8 +17,8 @@ use futures_util::future::{Either, ready};
 use prost::Message;
 use tokio::sync::oneshot;
 
-use super::Engine;
 use super::withdrawal::Withdrawal;
+use super::{Engine, hazards};
 
 /// Limit of committed entries that wait to be applied. Above it, proposals are refused.
 const BACKLOG_MAX: u64 = 5000;
@@ -258,8 +258,9 @@ impl Engine {
     /// Encodes a request as the payload of a log entry.
     ///
     /// # Errors
-    /// `request is too large`.
+    /// `request is too large`, or that the entry would do harm.
     fn to_entry(&self, id: u64, by: &AuthInfo, request: Request) -> Result<Bytes, RequestError> {
+        hazards::check_request(&request, || self.has_only_ferrods())?;
         let header = RequestHeader {
             id,
             username: by.username.clone(),

@@ -103,7 +103,8 @@ impl Engine {
         let now = self.clock.now();
         let left = |id: LeaseId| {
             let seconds = self.lessor.remaining(id, now)?;
-            Some(begun(seconds, self.leases.read().get(id)?.ttl().seconds()))
+            let stored = self.leases.read().get(id)?.ttl();
+            Some(begun(seconds, self.lessor.ttl_of(id, stored).seconds()))
         };
         let leases = wanted.leases.into_iter();
         let seconds = leases.map(|id| left(LeaseId(id)).unwrap_or(0)).collect();

@@ -78,8 +78,10 @@ pub(super) async fn user_change_password(
     let password = std::mem::take(&mut request.password);
     if !password.is_empty() {
         request.hashed_password = hash(call, password).await?;
-    } else if let Err(error) = PasswordHash::from_entry(&request.hashed_password) {
-        return Err(status::of_auth(error));
+    } else {
+        // Earlier releases read only the usual form.
+        let hash = PasswordHash::from_entry_as_in_etcd(&request.hashed_password);
+        request.hashed_password = hash.map_err(status::of_auth)?.to_entry();
     }
     Ok(call.propose(request).await?)
 }
@@ -120,7 +122,10 @@ pub(super) async fn authenticate(
     loop {
         let revision = check_password(call, &request).await?;
         let answered = match &*engine.tokens {
-            TokenProvider::Simple(_) => remember_token(call, &request.name, revision).await?,
+            TokenProvider::Simple(_) if engine.has_only_ferrods() => {
+                remember_token(call, &request.name, revision).await?
+            }
+            TokenProvider::Simple(_) => share_token(call, &request.name, revision).await?,
             TokenProvider::Jwt(tokens) => sign_token(call, tokens, &request.name, revision)?,
             TokenProvider::None => return Err(status::of(ApiError::AuthFailed)),
         };
@@ -191,6 +196,27 @@ async fn remember_token(
         Err(RequestError::Api(ApiError::AuthOldRevision)) => Ok(None),
         Err(error) => Err(error.into()),
     }
+}
+
+/// As [`remember_token`], in the form that an etcd understands: the log contains the secret, and the
+/// revision is compared afterwards.
+async fn share_token(
+    call: &Call,
+    name: &str,
+    revision: u64,
+) -> Result<Option<AuthenticateResponse>, Status> {
+    let engine = &call.worker.engine;
+    let secret = TokenSecret::random_for_etcd();
+    let request = Request::Authenticate(InternalAuthenticateRequest {
+        name: name.to_owned(),
+        password: String::new(),
+        simple_token: secret.map_err(|error| Status::internal(error.to_string()))?,
+    });
+    let Answer::Authenticate(mut answer) = call.propose_any(request).await? else {
+        return Err(mismatched().into());
+    };
+    engine.fill(&mut answer.header);
+    Ok((engine.cluster.auth_version() == (true, revision)).then_some(answer))
 }
 
 /// Signs a token, which no member has to remember. `None` as in [`remember_token`].

@@ -2,7 +2,8 @@
 //!
 //! [`Need::of`] has a row for each RPC. Rights that depend on the content of a request are checked
 //! by `ferrod_store::authorize`: for reads after they have waited for their read index, and for
-//! everything that goes through the log when it is applied.
+//! what goes through the log when it is applied. Compactions, alarms and downgrades are not checked
+//! then, so their handlers call [`Call::confirm_root`].
 
 use ferrod_auth::{AuthInfo, Error, KeyAccess, Requester};
 use ferrod_metrics::Rpc;
@@ -60,8 +61,8 @@ impl Need {
             | Rpc::LeaseKeepAlive
             | Rpc::LeaseTimeToLive
             | Rpc::LeaseLeases => Need::User,
-            // Most of these need the role `root`. The check is made when they are applied, because
-            // this member may not know all users yet.
+            // Most of these need the role `root`. The check is made later, because this member may
+            // not know all users yet.
             Rpc::Compact
             | Rpc::Alarm
             | Rpc::AuthEnable
@@ -119,6 +120,17 @@ impl Call {
             Need::User => user.check_known(),
             Need::Root => user.check_root(),
         })
+    }
+
+    /// Checks that the user has the role `root` in the newest state of the cluster. This member may
+    /// not even know yet that authentication is enabled.
+    ///
+    /// # Errors
+    /// Those of [`Call::authorize`], or an error of waiting.
+    pub(super) async fn confirm_root(&self) -> Result<(), Status> {
+        let engine = &self.worker.engine;
+        engine.barrier_across_leaders(self.options.timeout).await?;
+        judge(engine, &self.find_user().await?, |user| user.check_root())
     }
 
     /// Finds the user of the call as of now. If the token is not known here yet, waits until this

@@ -86,7 +86,7 @@ pub(super) async fn member_update(
     request: MemberUpdateRequest,
 ) -> Result<MemberUpdateResponse, Status> {
     let engine = &call.worker.engine;
-    // As in etcd, any text is accepted here.
+    // As in etcd, the URLs are stored as they are given.
     let change = MemberChange::Update(Member {
         id: named(request.id)?,
         peer_urls: request.peer_urls,
@@ -104,7 +104,8 @@ pub(super) async fn member_promote(
 ) -> Result<MemberPromoteResponse, Status> {
     let engine = &call.worker.engine;
     let id = MemberId(named(request.id)?);
-    engine.promote(id, call.options.timeout).await?;
+    let (token, timeout) = (call.credentials.token(), call.options.timeout);
+    engine.promote_as(token, id, timeout).await?;
     let (header, members) = answer(engine);
     Ok(MemberPromoteResponse { header, members })
 }

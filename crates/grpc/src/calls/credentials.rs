@@ -51,6 +51,11 @@ impl CallCredentials {
         }
     }
 
+    /// The token as the client has sent it.
+    pub fn token(&self) -> Option<&str> {
+        self.token.as_ref()?.to_str().ok()
+    }
+
     /// Checks that the user has the role `root`.
     ///
     /// # Errors

@@ -66,6 +66,7 @@ async fn set(call: &Call, target: Option<MinorVersion>) -> Result<(), Status> {
         enabled: target.is_some(),
         ver: target.map_or_else(String::new, MinorVersion::with_patch),
     });
+    call.confirm_root().await?;
     call.propose_any(request).await?;
     Ok(())
 }

@@ -9,7 +9,8 @@ use ferrod_mvcc::{RangeResult, Reader, RowRef};
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::request_op::Request as Op;
 use ferrod_proto::etcdserverpb::{
-    CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
+    CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp,
+    TxnRequest,
 };
 use ferrod_requests::RequestError;
 use ferrod_store::quota::{TxnKind, put_cost, txn_cost, txn_kind};
@@ -133,6 +134,9 @@ pub(super) async fn txn(call: &Call, request: TxnRequest) -> Result<Response<Rep
     validate::txn(&request, engine.limits.txn_ops_max).map_err(status::of)?;
     let kind = txn_kind(&request);
     if kind == TxnKind::Write {
+        if has_unchecked_ranges(engine, &request) {
+            Box::pin(check_ranges(call, &request)).await?;
+        }
         if trial::is_needed(&request) {
             Box::pin(call.try_txn(&request)).await?;
         } else if call.is_cold() {
@@ -169,12 +173,38 @@ pub(super) async fn txn(call: &Call, request: TxnRequest) -> Result<Response<Rep
     Ok(call.encoded(VecDeque::from([frame])))
 }
 
+/// Whether a range on the top level of a transaction may be refused, in a cluster whose members
+/// would then write nevertheless.
+fn has_unchecked_ranges(engine: &Engine, request: &TxnRequest) -> bool {
+    let mut ops = request.success.iter().chain(&request.failure);
+    let may_be_refused = |op: &RequestOp| {
+        matches!(&op.request, Some(Op::RequestRange(range))
+            if range.revision != 0 || engine.cluster.auth_version().0)
+    };
+    ops.any(may_be_refused) && engine.cluster.load().ignores_ranges_in_txns()
+}
+
+/// Refuses a transaction whose ranges are forbidden, or cannot be read now.
+async fn check_ranges(call: &Call, request: &TxnRequest) -> Result<(), Status> {
+    let engine = &call.worker.engine;
+    engine.barrier_across_leaders(call.options.timeout).await?;
+    let right =
+        call.begin_read(|user| authorize::txn(&user.as_in_etcd(), &engine.leases.read(), request));
+    // No row reaches the client from here.
+    drop(right.await?);
+    let request = request.clone();
+    let checked = call.look_up(move |reader| ferrod_store::check_ranges(reader, &request));
+    let refuse = |error| status::of_store(&engine.recovery, error);
+    checked.await?.map_err(refuse)
+}
+
 pub(super) async fn compact(
     call: &Call,
     request: CompactionRequest,
 ) -> Result<CompactionResponse, Status> {
     let engine = call.worker.engine.clone();
     let physical = request.physical;
+    call.confirm_root().await?;
     let answer = call.propose(request).await;
     // If the revision was already compacted, the deletes of that compaction may still be running.
     let waits = match &answer {

@@ -4,6 +4,7 @@ use ferrod_config::version;
 use ferrod_mvcc::Reader;
 use ferrod_node::MemberId;
 use ferrod_proto::ApiError;
+use ferrod_proto::etcdserverpb::alarm_request::AlarmAction;
 use ferrod_proto::etcdserverpb::{
     AlarmMember, AlarmRequest, AlarmResponse, AlarmType, DefragmentRequest, DefragmentResponse,
     HashKvRequest, HashKvResponse, HashRequest, HashResponse, MoveLeaderRequest,
@@ -18,6 +19,9 @@ use super::downgrade;
 use super::status::{of, of_read};
 
 pub(super) async fn alarm(call: &Call, request: AlarmRequest) -> Result<AlarmResponse, Status> {
+    if request.action != AlarmAction::Get as i32 {
+        call.confirm_root().await?;
+    }
     Ok(call.propose(request).await?)
 }
 

@@ -171,8 +171,13 @@ async fn answer(
             token,
             reply,
         } => {
-            let promoted = match CallCredentials::of_token(token).check_root(&engine) {
-                Ok(()) => engine.promote(member, timeout).await,
+            let credentials = CallCredentials::of_token(token);
+            let promoted = match credentials.check_root(&engine) {
+                Ok(()) => {
+                    engine
+                        .promote_as(credentials.token(), member, timeout)
+                        .await
+                }
                 Err(refused) => Err(refused.into()),
             };
             let _gone = reply.send(promoted);
