@@ -13,6 +13,7 @@ use ferrod_mvcc::backend::Backend;
 use ferrod_mvcc::{Bucket, EntryId, Import, KeyValue, RecordKey, Revision};
 
 use crate::Error;
+use crate::orphaned_keys::{ExactImportError, LeasesByKey, OrphanedKeys};
 
 /// Index of the last applied entry.
 const CONSISTENT_INDEX: &[u8] = b"consistent_index";
@@ -155,35 +156,68 @@ impl EtcdDatabase {
         bump: u64,
         progress: &mut dyn FnMut(u64),
     ) -> Result<Imported, Error> {
+        // Otherwise the data of a member that compresses might exceed its quota after a restore.
+        let mut import = Import::begin(backend, applied)?.compressing();
+        let (revision, orphans) = self.import_keys(&mut import, progress)?;
+        if bump > 0 {
+            let raised = i64::try_from(bump).ok();
+            let raised = raised.and_then(|bump| revision.checked_add(bump));
+            self.raise_revision(&mut import, raised.ok_or(Error::RevisionTooLarge)?)?;
+        }
+        let missing_leases: BTreeSet<i64> = orphans.into_values().collect();
+        for lease in &missing_leases {
+            let key = Bytes::copy_from_slice(&lease.to_be_bytes());
+            self.put(Bucket::Lease, key, lease_row(*lease));
+        }
+        self.finish(import, applied)?;
+        backend.install(applied.index, &mut |_| Ok(()))?;
+        Ok(Imported {
+            revision,
+            missing_leases,
+        })
+    }
+
+    /// As [`EtcdDatabase::import`], for a member whose cluster goes on, and which must have the same
+    /// state as the others. Returns the latest revision.
+    ///
+    /// The copy is left beside the backend's present state, like a received snapshot.
+    /// [`Backend::install`] with the index of `applied` puts it in force.
+    ///
+    /// # Errors
+    /// [`ExactImportError`]. The backend is as it was.
+    pub fn import_exactly(
+        &mut self,
+        backend: &dyn Backend,
+        applied: EntryId,
+        progress: &mut dyn FnMut(u64),
+    ) -> Result<i64, ExactImportError> {
+        let import = Import::begin(backend, applied).map_err(Error::from)?;
+        let mut import = import.compressing();
+        let (revision, orphans) = self.import_keys(&mut import, progress)?;
+        OrphanedKeys::refuse(orphans)?;
+        self.finish(import, applied)?;
+        Ok(revision)
+    }
+
+    /// Adds the rows of the small buckets, and completes the copy.
+    fn finish(&mut self, mut import: Import, applied: EntryId) -> Result<(), Error> {
         for (key, number) in [(CONSISTENT_INDEX, applied.index), (TERM, applied.term)] {
             let value = Bytes::copy_from_slice(&number.to_be_bytes());
             self.put(Bucket::Meta, Bytes::from_static(key), value);
-        }
-        // Otherwise the data of a member that compresses might exceed its quota after a restore.
-        let mut import = Import::begin(backend, applied)?.compressing();
-        let imported = self.import_keys(&mut import, progress)?;
-        if bump > 0 {
-            let revision = i64::try_from(bump).ok();
-            let revision = revision.and_then(|bump| imported.revision.checked_add(bump));
-            self.raise_revision(&mut import, revision.ok_or(Error::RevisionTooLarge)?)?;
-        }
-        for lease in &imported.missing_leases {
-            let key = Bytes::copy_from_slice(&lease.to_be_bytes());
-            self.put(Bucket::Lease, key, lease_row(*lease));
         }
         for ((bucket, key), value) in &self.small_rows {
             import.add(*bucket, key.clone(), value.clone())?;
         }
         import.finish()?;
-        backend.install(applied.index, &mut |_| Ok(()))?;
-        Ok(imported)
+        Ok(())
     }
 
+    /// Returns the latest revision, and the keys whose leases do not exist.
     fn import_keys(
         &self,
         import: &mut Import,
         progress: &mut dyn FnMut(u64),
-    ) -> Result<Imported, Error> {
+    ) -> Result<(i64, LeasesByKey), Error> {
         let leases = self
             .rows(Bucket::Lease)
             .filter_map(|(key, _)| lease_id(key));
@@ -204,10 +238,7 @@ impl EtcdDatabase {
             progress(bytes);
             import.add(Bucket::Key, key, value)?;
         }
-        Ok(Imported {
-            revision,
-            missing_leases: attachments.missing.into_values().collect(),
-        })
+        Ok((revision, attachments.missing))
     }
 
     /// Adds the row by which etcd raises the revision: an empty one, which no request can read.
@@ -232,7 +263,7 @@ impl EtcdDatabase {
 /// because they look like damage.
 struct Attachments {
     leases: BTreeSet<i64>,
-    missing: HashMap<Box<[u8]>, i64>,
+    missing: LeasesByKey,
 }
 
 impl Attachments {

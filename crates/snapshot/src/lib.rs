@@ -43,12 +43,14 @@ mod backup;
 mod compat;
 mod error;
 mod etcd_database;
+mod orphaned_keys;
 mod state;
 
 pub use backup::{Backup, BackupVerifier};
 pub use compat::*;
 pub use error::Error;
 pub use etcd_database::{EtcdDatabase, Imported};
+pub use orphaned_keys::{ExactImportError, OrphanedKeys};
 pub use state::{Decoder, Header, Item, Position, Receiver, Sender, SnapshotRow, Totals};
 
 /// Compiles the example in the README.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ferrod_bolt::Database;
-use ferrod_mvcc::backend::Memory;
+use ferrod_mvcc::backend::{Backend as _, Memory};
 use ferrod_mvcc::{Bucket, EntryId, HashKv, KeyRange, KeySpace, KeySpaceOptions, RangeQuery};
 
 use super::EtcdDatabase;
@@ -119,4 +119,23 @@ fn a_missing_lease_is_granted_again() {
 fn another_database_is_refused() {
     let other = include_bytes!("../../../bolt/testdata/free_list.db");
     assert!(matches!(open(other), Err(Error::UnknownBucket { name }) if name == "inline"));
+}
+
+#[test]
+fn an_exact_import_refuses_a_missing_lease_and_names_its_keys() {
+    let (mut database, backend) = (open(BACKUP).unwrap(), Arc::new(Memory::new()));
+    let imported = database.import_exactly(&*backend, APPLIED, &mut |_| {});
+    assert_eq!(imported.unwrap(), 13);
+    backend.install(APPLIED.index, &mut |_| Ok(())).unwrap();
+    let opened = KeySpace::open(backend, KeySpaceOptions::default(), &mut |_| {});
+    assert_eq!(hash(&opened.unwrap().0).hash, 1_505_379_903);
+
+    database
+        .small_rows
+        .retain(|(bucket, _), _| *bucket != Bucket::Lease);
+    let backend = Memory::new();
+    let refused = database.import_exactly(&backend, APPLIED, &mut |_| {});
+    let text = refused.unwrap_err().to_string();
+    assert!(text.contains("do not exist: \"leased\" (lease "), "{text}");
+    assert!(backend.received().unwrap().is_empty());
 }
