@@ -136,10 +136,8 @@ impl State {
                 "etcd's log does not fit its database: entry {applied} has different terms"
             ));
         }
-        let mut entries = log.entries.split_off(position);
-        for entry in &mut entries {
-            unapplied::convert(entry, database.is_auth_enabled())?;
-        }
+        let entries = log.entries.split_off(position);
+        entries.iter().try_for_each(unapplied::check)?;
         let last = entries.last().map_or(applied, |last| last.index);
         let last_term = entries.last().map_or(applied_term, |last| last.term);
         let HardState { term, vote, commit } = log.hard_state;
