@@ -43,6 +43,7 @@ mod backup;
 mod compat;
 mod error;
 mod etcd_database;
+mod orphaned_keys;
 mod state;
 mod v2_store;
 
@@ -50,6 +51,7 @@ pub use backup::{Backup, BackupVerifier};
 pub use compat::*;
 pub use error::Error;
 pub use etcd_database::{EtcdDatabase, Imported};
+pub use orphaned_keys::{ExactImportError, OrphanedKeys};
 pub use state::{Decoder, Header, Item, Position, Receiver, Sender, SnapshotRow, Totals};
 pub use v2_store::{V2Member, v2_store_json};
 
