@@ -2,7 +2,7 @@
 
 use crate::flag_words::{FlagKind, FlagWord, FlagWordError, FlagWords};
 use crate::flags::{Flag, ValueError};
-use crate::options::Options;
+use crate::renamed::{OldFlag, OldValue};
 use crate::sources::{FlagSettings, Source};
 
 /// A parsed command line.
@@ -21,13 +21,13 @@ pub(crate) enum Error {
     Word(#[from] FlagWordError),
     #[error("invalid boolean value {value:?} for -{flag}: {source}")]
     Boolean {
-        flag: &'static str,
+        flag: String,
         value: String,
         source: ValueError,
     },
     #[error("invalid value {value:?} for flag -{flag}: {source}")]
     Value {
-        flag: &'static str,
+        flag: String,
         value: String,
         source: ValueError,
     },
@@ -38,7 +38,7 @@ pub(crate) enum Error {
 /// Stops before the first argument that is not a flag, and after `--`.
 pub(crate) fn read(args: &[String], settings: &mut FlagSettings) -> Result<CommandLine, Error> {
     let kind_of = |name: &str| {
-        Flag::find(name).map(|flag| match flag.field.is_bool() {
+        is_bool(name).map(|is_bool| match is_bool {
             true => FlagKind::Switch,
             false => FlagKind::Value,
         })
@@ -48,32 +48,43 @@ pub(crate) fn read(args: &[String], settings: &mut FlagSettings) -> Result<Comma
         let FlagWord::Flag { name, value } = word else {
             return Ok(CommandLine::Help);
         };
-        let flag = Flag::find(name).expect("the flag has a kind");
-        set(flag, value, &mut settings.options)?;
-        settings.given.insert(flag.name, Source::CommandLine);
+        set(name, value, settings).map_err(|source| refuse(name, value, source))?;
     }
     Ok(CommandLine::Flags {
         leftover: words.argument().map(str::to_owned),
     })
 }
 
-fn set(flag: &Flag, value: &str, options: &mut Options) -> Result<(), Error> {
-    flag.field.set(options, value).map_err(|source| {
-        let is_bool = flag.field.is_bool();
-        let (flag, value) = (flag.name, value.to_owned());
-        match is_bool {
-            true => Error::Boolean {
-                flag,
-                value,
-                source,
-            },
-            false => Error::Value {
-                flag,
-                value,
-                source,
-            },
-        }
-    })
+/// Whether a flag can be given without a value; `None` if it is unknown.
+fn is_bool(name: &str) -> Option<bool> {
+    let present = Flag::find(name).map(|flag| flag.field.is_bool());
+    present.or_else(|| OldFlag::find(name).map(OldFlag::is_bool))
+}
+
+fn set(name: &str, value: &str, settings: &mut FlagSettings) -> Result<(), ValueError> {
+    if let Some(old) = OldFlag::find(name) {
+        return old.set(OldValue::Text(value), Source::CommandLine, settings);
+    }
+    let flag = Flag::find(name).expect("the flag has a kind");
+    flag.field.set(&mut settings.options, value)?;
+    settings.given.insert(flag.name, Source::CommandLine);
+    Ok(())
+}
+
+fn refuse(name: &str, value: &str, source: ValueError) -> Error {
+    let (flag, value) = (name.to_owned(), value.to_owned());
+    match is_bool(name) {
+        Some(true) => Error::Boolean {
+            flag,
+            value,
+            source,
+        },
+        _ => Error::Value {
+            flag,
+            value,
+            source,
+        },
+    }
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ferrod_logging::{DeferredEvent, Level};
 
 use crate::flags::{FLAGS, ValueError};
+use crate::renamed::{OldFlag, OldValue};
 use crate::secrets::shown;
 use crate::sources::{FlagSettings, Source};
 
@@ -76,8 +77,33 @@ pub(crate) fn read(
             }
         }
     }
+    let old_ones = read_old(variables, &mut used, settings);
     check_unused(variables, &used, settings, events)?;
-    bad_value.map_or(Ok(()), Err)
+    bad_value.map_or(old_ones, Err)
+}
+
+/// Reads the variables of the `--experimental-` flags that the command line did not give.
+fn read_old(
+    variables: &BTreeMap<String, String>,
+    used: &mut Vec<String>,
+    settings: &mut FlagSettings,
+) -> Result<(), Error> {
+    for old in OldFlag::all() {
+        let variable = old.env_name();
+        let Some(value) = present(variables, &variable) else {
+            continue;
+        };
+        used.push(variable.clone());
+        if !old.is_given(settings) {
+            let set = old.set(OldValue::Text(value), Source::Environment, settings);
+            set.map_err(|source| Error::Value {
+                variable,
+                value: value.to_owned(),
+                source,
+            })?;
+        }
+    }
+    Ok(())
 }
 
 /// The value of a variable. An empty value counts as none.

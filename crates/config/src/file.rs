@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use crate::flags::{FILE_SETTINGS, FLAGS, Field, FileKey, Flag, ValueError, shape};
+use crate::renamed::{OldFlag, OldValue};
 use crate::sources::{FlagSettings, Source};
 use crate::yaml::{self, YamlValue};
 
@@ -66,6 +67,19 @@ pub(crate) fn read(bytes: &[u8], settings: &mut FlagSettings) -> Result<(), Erro
             .set_from_file(&mut settings.options, node)
             .map_err(|source| refuse(flag, path, node, source))?;
         settings.given.insert(flag.name, Source::File);
+    }
+    read_old(&root, settings)
+}
+
+/// Reads the keys of the `--experimental-` flags.
+fn read_old(root: &YamlValue, settings: &mut FlagSettings) -> Result<(), Error> {
+    for old in OldFlag::all() {
+        for key in old.file_keys() {
+            if let Some(node) = lookup(root, &[&key])?.filter(|node| **node != YamlValue::Null) {
+                let set = old.set(OldValue::Node(node), Source::File, settings);
+                set.map_err(|source| Error::Value { key, source })?;
+            }
+        }
     }
     Ok(())
 }

@@ -55,13 +55,18 @@ pub(crate) enum FileKey {
 impl Flag {
     /// The environment variable that sets the flag.
     pub(crate) fn env_name(&self) -> String {
-        format!("ETCD_{}", self.name.to_ascii_uppercase().replace('-', "_"))
+        env_name(self.name)
     }
 
     /// Finds a flag by its name.
     pub(crate) fn find(name: &str) -> Option<&'static Flag> {
         FLAGS.iter().find(|flag| flag.name == name)
     }
+}
+
+/// The environment variable for the flag with this name.
+pub(crate) fn env_name(name: &str) -> String {
+    format!("ETCD_{}", name.to_ascii_uppercase().replace('-', "_"))
 }
 
 #[cfg(test)]

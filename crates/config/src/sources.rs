@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::Gate;
 use crate::options::Options;
 
 /// The source of the value of a flag.
@@ -22,6 +23,10 @@ pub(crate) struct FlagSettings {
     pub are_from_file: bool,
     /// Flags that the file calls by their names, although they have other keys.
     pub misplaced: Vec<&'static str>,
+    /// The `--experimental-` flags that were given, by their names without that prefix.
+    pub old_flags: BTreeMap<&'static str, Source>,
+    /// The values of those that have become feature gates.
+    pub old_gates: BTreeMap<Gate, bool>,
 }
 
 impl FlagSettings {

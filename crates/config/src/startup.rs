@@ -270,6 +270,7 @@ impl Reader<'_> {
             return Err(refused(format!("{word:?} is not a valid flag")));
         }
         let mut settings = self.read_other_sources(settings)?;
+        self.events.extend(renamed::settle(&mut settings));
         self.logging = match log_options::read(&settings.options) {
             Ok(logging) => logging,
             Err(error @ log_options::Error::Level(_)) => {

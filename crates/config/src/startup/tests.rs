@@ -132,7 +132,7 @@ fn invalid_flags_end_with_code_2_and_the_usage() {
         "--debug",
         "--ca-file=x",
         "--addr=x",
-        "--experimental-initial-corrupt-check",
+        "--experimental-enable-v2v3=x",
         "--experimental-max-learners=1",
     ] {
         assert_eq!(message_of(&[flag]).code, 2, "{flag}");
