@@ -143,6 +143,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "dashboard",
             "replica",
             "recovery",
+            "migrate",
             "peer",
             "snapshot",
             "store",
