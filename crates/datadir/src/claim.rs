@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use crate::directories::Directories;
 use crate::error::Error;
-use crate::layout::LOCK_FILE;
+use crate::layout::{self, LOCK_FILE};
 use crate::lock::DirLock;
 use crate::{foreign, owner};
 
@@ -44,10 +44,10 @@ impl DataDir {
     pub fn claim(dirs: &Directories, marked: bool) -> Result<DataDir, Error> {
         let member = dirs.member_dir();
         let backend = dirs.backend_dir();
-        let is_ours = marked || owner::is_noted(&member) || has_backend(&backend)?;
-        foreign::refuse_etcds_data(dirs, is_ours)?;
+        foreign::refuse_etcds_data(dirs, marked || is_ours(dirs)?)?;
         make(&dirs.data_dir)?;
         let data_lock = lock("data", &dirs.data_dir)?;
+        foreign::refuse_half_converted(dirs)?;
         let wal = dirs.wal_dir();
         // A recovering member may have renamed its log and not begun the next one. The directory
         // then stays missing.
@@ -123,6 +123,20 @@ fn make_and_lock_wal(wal: &Path) -> Result<DirLock, Error> {
 /// If the system reports an error.
 pub fn is_initialized(dirs: &Directories) -> Result<bool, Error> {
     has_log(&dirs.wal_dir())
+}
+
+/// Whether the data directory has etcd's database, and no data of ferrod.
+///
+/// # Errors
+/// If the system reports an error.
+pub fn is_etcds(dirs: &Directories) -> Result<bool, Error> {
+    let member = dirs.member_dir();
+    let is_marked = member.join(layout::RECOVERING).exists();
+    Ok(layout::etcd_database(&member).is_file() && !is_marked && !is_ours(dirs)?)
+}
+
+fn is_ours(dirs: &Directories) -> Result<bool, Error> {
+    Ok(owner::is_noted(&dirs.member_dir()) || has_backend(&dirs.backend_dir())?)
 }
 
 fn make(dir: &Path) -> Result<(), Error> {

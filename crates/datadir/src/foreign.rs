@@ -53,6 +53,20 @@ pub(super) fn refuse_etcds_data(dirs: &Directories, is_ours: bool) -> Result<(),
     )))
 }
 
+/// Refuses a directory in which a conversion has begun to exchange files. It may look empty.
+///
+/// # Errors
+/// With what the operator can do.
+pub(super) fn refuse_half_converted(dirs: &Directories) -> Result<(), Error> {
+    if !dirs.data_dir.join(layout::CONVERSION_GUARD).is_file() {
+        return Ok(());
+    }
+    Err(Error::Unfit(format!(
+        "a conversion of {} was interrupted: start ferrod again, or repeat the command",
+        dirs.data_dir.display()
+    )))
+}
+
 /// Clears away a folder `member/snap` in a directory with our data. If etcd has left files in it, it
 /// is only renamed.
 ///

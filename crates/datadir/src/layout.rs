@@ -16,6 +16,16 @@ pub const LOCK_FILE: &str = "ferrod.lock";
 /// Many file systems have this directory at their root, even when they are new.
 pub const LOST_AND_FOUND: &str = "lost+found";
 
+/// In the data directory: exists while a conversion exchanges files. etcd refuses to start if it finds
+/// this name, which is that of its former proxy mode.
+pub const CONVERSION_GUARD: &str = "proxy";
+/// In `member`: the folder of a conversion, with the new files and the old ones.
+pub const CONVERTING: &str = "converting";
+/// In the directory of the log: the same for the log.
+pub const CONVERTING_LOG: &str = "converting-log";
+/// In `member`: etcd's database, as it was when a start converted the directory.
+pub const ETCD_BACKUP: &str = "etcd-backup.db";
+
 /// In `member`: the level of the cluster. etcd has a folder of this name.
 pub const SNAP: &str = "snap";
 /// In `member`: the ids of the cluster and the member.

@@ -52,7 +52,7 @@ pub fn record(member_dir: &Path, level: ClusterLevel) -> io::Result<()> {
     FILE.write(member_dir, &Recorded { level: level.0 })
 }
 
-/// Writes the file at level 1, in a new directory that was etcd's until now.
+/// Writes the file at level 1, in a new directory that etcd must not use.
 ///
 /// # Errors
 /// If the file cannot be written.

@@ -40,7 +40,7 @@ mod stopped;
 
 #[cfg(feature = "files")]
 pub use {
-    claim::{DataDir, is_initialized},
+    claim::{DataDir, is_etcds, is_initialized},
     database::{finish_install, starting_point},
     error::Error,
     foreign::clear_snap_folder,

@@ -1,12 +1,16 @@
-//! Turns the data directory of a stopped etcd into one of ferrod.
+//! Turns the data directory of a stopped etcd into one of ferrod, and back.
 //!
 //! The member stays the same one: it keeps its ids, its vote, and all entries of its log that are
-//! not in its database yet. So the members of a cluster can be migrated one by one, and then
-//! started together.
+//! not in its database yet. [`migrate`] is for a cluster whose members are all stopped: it also
+//! takes older versions, and keeps etcd's files. `in_place.rs` and `to_etcd.rs` are for one member
+//! of a cluster that goes on.
 
 mod etcd_log;
+pub(crate) mod in_place;
 mod membership;
+mod snap_file;
 pub(crate) mod storage_version;
+pub(crate) mod to_etcd;
 mod unapplied;
 mod v2_keys;
 
@@ -19,12 +23,13 @@ use std::sync::Arc;
 use ferrod_datadir::{Directories, layout, level_file};
 use ferrod_env::RealDisk;
 use ferrod_env::files::{exchange, keep_owner, sync_dir};
-use ferrod_mvcc::EntryId;
+use ferrod_mvcc::{Bucket, EntryId, LEVEL_KEY};
 use ferrod_raftlog::{
     ConfState, DurableLog, Entry, HardState, Identity, LogBatch, LogIndex, MemberId, ReadyNumber,
     SnapshotMeta, Term, WalOptions,
 };
 use ferrod_snapshot::EtcdDatabase;
+use ferrod_store::ClusterLevel;
 
 use crate::error::{Error, require};
 use crate::import::{self, CopyProgress};
@@ -55,6 +60,7 @@ pub fn migrate(dirs: &Directories, progress: CopyProgress<'_>) -> Result<Migrate
     let (data_dir, member_dir) = (&dirs.data_dir, dirs.member_dir());
     let database_path = layout::etcd_database(&member_dir);
     let kept = layout::kept_etcd_dir(data_dir);
+    crate::exchange::resume(dirs, &mut |_| {})?;
     if dirs.backend_dir().is_dir() {
         return Err(Error::AlreadyMigrated(data_dir.clone()));
     }
@@ -70,24 +76,43 @@ pub fn migrate(dirs: &Directories, progress: CopyProgress<'_>) -> Result<Migrate
     let mut state = State::new(&database, log)?;
     let conf = membership::settle(&mut database, &snap_dir, &wal_dir)?;
     let new = Temporary::create(data_dir)?;
-    let applied = EntryId {
-        index: state.applied.0,
-        term: state.applied_term.0,
-    };
-    let imported = import::import(&mut database, &new.path, applied, 0, progress)?;
+    begin_at_etcds_level(&mut database, &new.path)?;
+    let imported = import::import(&mut database, &new.path, state.applied(), 0, progress)?;
     let notes = match v2_keys {
         Some(keys) => keys.append(&mut state, &database, &new.path)?,
         None => Vec::new(),
     };
     state.write_log(&layout::wal_dir(&new.path, None), conf)?;
-    // With a log directory of its own, an etcd that is started by mistake would serve its old data.
-    level_file::keep_etcd_out(&new.path).map_err(|error| Error::file("write", &new.path, error))?;
+    copy_counts_of_starts(&member_dir, &new.path)?;
     new.exchange(&member_dir, &kept, database)?;
     Ok(Migrated {
         kept,
         missing_leases: imported.missing_leases,
         notes,
     })
+}
+
+/// Gives the new member the level at which the entries of etcd's log have the same effect as in etcd.
+/// The file with the level also keeps out an etcd that is started by mistake.
+fn begin_at_etcds_level(database: &mut EtcdDatabase, member_dir: &Path) -> Result<(), Error> {
+    let level = ClusterLevel::ETCD_PEERS;
+    database.put(Bucket::Meta, LEVEL_KEY.into(), level.to_string().into());
+    level_file::record(member_dir, level).map_err(|error| Error::file("write", member_dir, error))
+}
+
+/// A member that has run ferrod before would be taken for an older copy without these files.
+fn copy_counts_of_starts(from: &Path, to: &Path) -> Result<(), Error> {
+    for name in [layout::BOOTS, layout::MET] {
+        let (from, to) = (from.join(name), to.join(name));
+        if from.exists() {
+            let open = |_| fs::OpenOptions::new().write(true).open(&to);
+            let copied = fs::copy(&from, &to)
+                .and_then(open)
+                .and_then(|file| file.sync_all());
+            copied.map_err(|error| Error::file("copy", &from, error))?;
+        }
+    }
+    Ok(())
 }
 
 /// The data that a raft member must not forget.
@@ -157,6 +182,13 @@ impl State {
                 commit: commit.clamp(applied, last),
             },
         })
+    }
+
+    fn applied(&self) -> EntryId {
+        EntryId {
+            index: self.applied.0,
+            term: self.applied_term.0,
+        }
     }
 
     /// Writes a log that begins behind the applied entry, as if the database had come from a
@@ -231,5 +263,8 @@ impl Drop for Temporary {
     }
 }
 
+#[cfg(test)]
+#[cfg(unix)]
+mod round_trips;
 #[cfg(test)]
 mod tests;

@@ -9,7 +9,7 @@ use ferrod_env::files::OwnerOnly as _;
 use ferrod_logging::error_chain;
 use ferrod_mvcc::EntryId;
 use ferrod_mvcc::backend::{Backend, Lmdb, LmdbOptions};
-use ferrod_snapshot::{EtcdDatabase, Imported};
+use ferrod_snapshot::{EtcdDatabase, ExactImportError, Imported};
 use ferrod_store::Store;
 
 use crate::error::Error;
@@ -40,6 +40,59 @@ pub(crate) fn import(
     progress: CopyProgress<'_>,
 ) -> Result<Imported, Error> {
     let size = database.size();
+    let copy = |backend: &dyn Backend| {
+        let copied = database.import(backend, applied, bump, &mut |bytes| progress(bytes, size));
+        copied.map_err(Error::storage)
+    };
+    Ok(copy_into(member_dir, size, copy)?.0)
+}
+
+/// As [`import`] for a member of a cluster that goes on, whose state must stay exactly as it is.
+/// Returns the bytes that count for the quota.
+pub(crate) fn import_exactly(
+    database: &mut EtcdDatabase,
+    member_dir: &Path,
+    applied: EntryId,
+    progress: CopyProgress<'_>,
+) -> Result<u64, Error> {
+    let size = database.size();
+    let copy = |backend: &dyn Backend| {
+        let copied = database.import_exactly(backend, applied, &mut |bytes| progress(bytes, size));
+        copied.map_err(|error| match error {
+            ExactImportError::Orphaned(keys) => Error::NeedsEtcd(keys.to_string()),
+            error => Error::storage(error),
+        })?;
+        let installed = backend.install(applied.index, &mut |_| Ok(()));
+        installed.map(drop).map_err(Error::storage)
+    };
+    Ok(copy_into(member_dir, size, copy)?.1)
+}
+
+/// Imports a backup of etcd into `scratch` as a conversion would, and returns the bytes that count
+/// for the quota. The caller removes `scratch`.
+///
+/// # Errors
+/// Why a member with these data could not be converted.
+pub fn try_conversion(backup: &Path, scratch: &Path) -> Result<u64, Error> {
+    let mut database = open_database(backup)?;
+    // Only the log says whether these rows are right.
+    database.remove_members();
+    let (index, term) = database.applied();
+    let term = term.unwrap_or_default();
+    import_exactly(
+        &mut database,
+        scratch,
+        EntryId { index, term },
+        &mut |_, _| {},
+    )
+}
+
+/// Returns what `copy` does, and the used bytes of the new store.
+fn copy_into<T>(
+    member_dir: &Path,
+    size: u64,
+    copy: impl FnOnce(&dyn Backend) -> Result<T, Error>,
+) -> Result<(T, u64), Error> {
     let options = LmdbOptions {
         // Opening the store reads them all, and once is enough.
         verifies_received_keys: false,
@@ -49,11 +102,11 @@ pub(crate) fn import(
     };
     let backend = Lmdb::open(&layout::backend_dir(member_dir), options).map_err(Error::storage)?;
     let backend: Arc<dyn Backend> = Arc::new(backend);
-    let imported = database.import(&*backend, applied, bump, &mut |bytes| progress(bytes, size));
-    let imported = imported.map_err(Error::storage)?;
+    let imported = copy(&*backend)?;
+    let used_bytes = backend.sizes().map_err(Error::storage)?.used_bytes;
     let opened = Store::open(backend, ferrod_mvcc::KeySpaceOptions::default());
     opened.map(drop).map_err(Error::storage)?;
-    Ok(imported)
+    Ok((imported, used_bytes))
 }
 
 /// Creates the directory of a log that only its owner may read, as the server does.

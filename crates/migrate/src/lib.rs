@@ -2,6 +2,7 @@
 //!
 //! - [`Restore`] makes the first members of a new cluster from a backup of ferrod or etcd.
 //! - [`migrate`] turns the directory of a stopped etcd into one of ferrod, with the same ids and log.
+//! - [`EtcdMember`] does so for one member of a cluster that goes on, and [`to_etcd`] turns it back.
 //! - [`CopiedMember`] makes a backup from the files of a stopped member.
 //! - [`set_storage_version`] prepares etcd's files for another version of etcd.
 //!
@@ -20,14 +21,18 @@
 mod checksum;
 mod error;
 mod etcd_directory;
+mod exchange;
 mod import;
 mod restore;
 mod stopped;
 
 pub use checksum::verify_if_present;
 pub use error::Error;
+pub use etcd_directory::in_place::EtcdMember;
 pub use etcd_directory::storage_version::{VersionChange, set_storage_version};
+pub use etcd_directory::to_etcd::{ToEtcd, to_etcd};
 pub use etcd_directory::{Migrated, migrate};
-pub use import::{CopyProgress, open_database};
+pub use exchange::{ConversionProgress, ConversionStep, check_space, resume};
+pub use import::{CopyProgress, open_database, try_conversion};
 pub use restore::{Restore, Restored};
 pub use stopped::{CopiedMember, CopyReport};

@@ -199,7 +199,7 @@ fn refuse_marked(member_dir: &Path) -> Result<(), Error> {
     }
 }
 
-fn read_log(dir: &Path) -> Result<(Identity, RecoveredLog), Error> {
+pub(crate) fn read_log(dir: &Path) -> Result<(Identity, RecoveredLog), Error> {
     let missing = || {
         Error::Damaged(format!(
             "{} holds no log, so the latest writes would be missing: if the member has a --wal-dir, make a backup with \

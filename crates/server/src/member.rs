@@ -1,6 +1,7 @@
 //! The life of a member: opens its data, starts its log, serves clients, and stops.
 
 mod announce;
+mod conversion;
 mod discovery;
 mod election;
 mod embedded;
@@ -155,6 +156,7 @@ async fn start(config: &Config, join: JoinByDiscovery) -> Result<Started, Error>
     let runtimes_count = std::thread::available_parallelism().map_or(1, usize::from);
     announce::listeners(config);
     let listeners = Listeners::bind(config)?;
+    conversion::take_over(config, listeners.dialer()).await?;
     let known = ferrod_recovery::level_file::refuse_newer(&config.member_dir());
     known.map_err(|source| Error::system("open the data directory", source))?;
     let marker = recovery::read_marker(config)?;

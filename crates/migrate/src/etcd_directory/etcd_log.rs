@@ -1,4 +1,4 @@
-//! Reads etcd's write-ahead log.
+//! Reads etcd's write-ahead log. `writer.rs` writes one.
 //!
 //! The log is a directory of files `SEQUENCE-INDEX.wal`, both numbers in hexadecimal. `INDEX` is
 //! that of the first entry in the file. A file contains records, each behind its length. Zeros
@@ -14,6 +14,8 @@
 //! that contains the checksum of the files before it, and then repeats the ids of cluster and
 //! member.
 
+pub(super) mod writer;
+
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs;
@@ -23,6 +25,7 @@ use bytes::{Buf as _, Bytes};
 use ferrod_raftlog::{ConfChange, Entry, EntryKind, HardState, Identity, LogIndex, MemberId, Term};
 use prost::{DecodeError, Message};
 
+use super::snap_file::RaftConf;
 use crate::Error;
 
 /// The part of a log that begins with a certain entry.
@@ -42,11 +45,12 @@ const HARD_STATE: i64 = 3;
 const CHECKSUM: i64 = 4;
 const SNAPSHOT: i64 = 5;
 
+// Numbers are `required`, so that zeros are written too, as etcd does.
 #[derive(Clone, PartialEq, Message)]
 struct Record {
-    #[prost(int64, tag = "1")]
+    #[prost(int64, required, tag = "1")]
     kind: i64,
-    #[prost(uint32, tag = "2")]
+    #[prost(uint32, required, tag = "2")]
     checksum: u32,
     #[prost(bytes = "bytes", tag = "3")]
     data: Bytes,
@@ -54,19 +58,19 @@ struct Record {
 
 #[derive(Clone, PartialEq, Message)]
 struct Metadata {
-    #[prost(uint64, tag = "1")]
+    #[prost(uint64, required, tag = "1")]
     member: u64,
-    #[prost(uint64, tag = "2")]
+    #[prost(uint64, required, tag = "2")]
     cluster: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
 struct RaftEntry {
-    #[prost(int32, tag = "1")]
+    #[prost(int32, required, tag = "1")]
     kind: i32,
-    #[prost(uint64, tag = "2")]
+    #[prost(uint64, required, tag = "2")]
     term: u64,
-    #[prost(uint64, tag = "3")]
+    #[prost(uint64, required, tag = "3")]
     index: u64,
     #[prost(bytes = "bytes", tag = "4")]
     data: Bytes,
@@ -74,20 +78,22 @@ struct RaftEntry {
 
 #[derive(Clone, PartialEq, Message)]
 struct RaftState {
-    #[prost(uint64, tag = "1")]
+    #[prost(uint64, required, tag = "1")]
     term: u64,
-    #[prost(uint64, tag = "2")]
+    #[prost(uint64, required, tag = "2")]
     vote: u64,
-    #[prost(uint64, tag = "3")]
+    #[prost(uint64, required, tag = "3")]
     commit: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
 struct Snapshot {
-    #[prost(uint64, tag = "1")]
+    #[prost(uint64, required, tag = "1")]
     index: u64,
-    #[prost(uint64, tag = "2")]
+    #[prost(uint64, required, tag = "2")]
     term: u64,
+    #[prost(message, optional, tag = "3")]
+    conf: Option<RaftConf>,
 }
 
 /// Reads the files from the one that contains the entry with this index.

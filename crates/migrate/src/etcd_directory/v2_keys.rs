@@ -21,7 +21,7 @@ use ferrod_snapshot::EtcdDatabase;
 use ferrod_store::Member;
 
 use super::etcd_log::{self, EtcdLog};
-use super::{RESTART, State, membership};
+use super::{RESTART, State, membership, snap_file};
 use crate::Error;
 use request::V2Request;
 use tree::{KEYS, V2Tree};
@@ -58,7 +58,7 @@ impl V2Keys {
             return Ok(None);
         }
         let (applied, term) = database.applied();
-        let snapshot = membership::last_snapshot(snap_dir, LogIndex(applied))?;
+        let snapshot = snap_file::last_snapshot(snap_dir, LogIndex(applied))?;
         let from = LogIndex(snapshot.metadata.unwrap_or_default().index);
         let entries = etcd_log::select(wal_dir, from, V2Entry::of)?;
         for entry in &mut log.entries {

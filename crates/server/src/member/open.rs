@@ -25,11 +25,12 @@ use super::recovery::force_new_cluster::force_new_cluster;
 use super::recovery::{OpenError, RecoveringStart, of_backend, of_store};
 use super::start_counter::StartCounter;
 use crate::error::Error;
-pub(super) use backend::backend_options;
+pub(super) use backend::{backend_options, check_file_system};
 pub(super) use log::log_options;
 pub(super) use opened::Opened;
 pub(super) use settings::hub_limits;
 pub(super) use settings::texts;
+pub(super) use users::tokens;
 
 /// Opens the data directory and starts the log. There is one completion queue for each of the
 /// `runtimes`. In an empty directory, the log of `new` is created. `dialer` opens the connections

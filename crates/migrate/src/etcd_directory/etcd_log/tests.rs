@@ -41,7 +41,8 @@ fn hard_state(term: u64, commit: u64) -> Written {
 }
 
 fn snapshot(index: u64, term: u64) -> Written {
-    (SNAPSHOT, Snapshot { index, term }.encode_to_vec())
+    let conf = None;
+    (SNAPSHOT, Snapshot { index, term, conf }.encode_to_vec())
 }
 
 /// Writes a log that begins with the entry `first`.

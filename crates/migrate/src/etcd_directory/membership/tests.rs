@@ -1,7 +1,11 @@
+use std::fs;
+
+use ferrod_raftlog::{SnapshotMeta, Term};
 use tempfile::TempDir;
 
 use super::*;
 use crate::etcd_directory::etcd_log::tests::{entry, write};
+use crate::etcd_directory::snap_file;
 use crate::etcd_directory::tests::database;
 
 fn member(id: u64, is_learner: bool) -> Member {
@@ -24,18 +28,14 @@ fn etcd(applied: u64, members: &[Member]) -> EtcdDatabase {
 }
 
 fn write_snapshot(dir: &Path, index: u64, conf: RaftConf) {
-    let metadata = Some(SnapshotMetadata {
-        conf: Some(conf),
-        index,
-    });
-    let store = Bytes::new();
-    let data = Bytes::from(RaftSnapshot { store, metadata }.encode_to_vec());
-    let file = SnapshotFile {
-        checksum: crc32c::crc32c(&data),
-        data,
+    let ids = |ids: Vec<u64>| ids.into_iter().map(MemberId).collect();
+    let snapshot = SnapshotMeta {
+        index: LogIndex(index),
+        term: Term(1),
+        conf: ConfState::new(ids(conf.voters), ids(conf.learners)),
     };
-    let path = dir.join(format!("{:016x}-{index:016x}.snap", 1));
-    fs::write(path, file.encode_to_vec()).unwrap();
+    let (name, bytes) = snap_file::encode(&snapshot, Bytes::new());
+    fs::write(dir.join(name), bytes).unwrap();
 }
 
 /// Writes a log that begins with the entry `first`, and consists of changes.

@@ -44,10 +44,10 @@ pub(in super::super) fn backend_options(config: &Config) -> LmdbOptions {
     }
 }
 
-fn check_file_system(config: &Config, dir: &DataDir) -> Result<(), Error> {
-    let member_dir = config.member_dir();
-    let place = if dir.backend.exists() {
-        &dir.backend
+pub(in super::super) fn check_file_system(config: &Config) -> Result<(), Error> {
+    let (member_dir, backend_dir) = (config.member_dir(), config.directories().backend_dir());
+    let place = if backend_dir.exists() {
+        &backend_dir
     } else {
         &member_dir
     };
@@ -80,7 +80,7 @@ pub(super) fn open_backend(
     dir: &DataDir,
     depth: CheckDepth,
 ) -> Result<Arc<dyn Backend>, OpenError> {
-    check_file_system(config, dir)?;
+    check_file_system(config)?;
     let (lmdb, recovered) = Lmdb::recover(&dir.backend, backend_options(config), depth)
         .map_err(|source| of_backend("open the backend", source))?;
     if let RecoveredState::Previous { damage } = recovered {

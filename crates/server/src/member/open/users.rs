@@ -9,7 +9,7 @@ use crate::error::Error;
 ///
 /// # Errors
 /// `auth: invalid auth options`, with the reason.
-pub(super) fn tokens(config: &Config) -> Result<TokenProvider, Error> {
+pub(in super::super) fn tokens(config: &Config) -> Result<TokenProvider, Error> {
     let provider = TokenProvider::from_flag(&config.auth.token, config.auth.token_ttl);
     let (provider, unknown) = provider.map_err(|error| {
         let text = ferrod_logging::error_chain(&error);

@@ -1,0 +1,327 @@
+//! Turns the directory of a stopped member of ferrod into one of etcd.
+//!
+//! etcd gets what it would have after a snapshot from its leader: the database at the applied entry,
+//! and a log with all later entries, the term and the vote. Nothing is applied here.
+
+use std::fs::OpenOptions;
+use std::io::{self, BufWriter, Write};
+use std::path::Path;
+use std::sync::Arc;
+
+use ferrod_datadir::{
+    DataDir, Directories, finish_install, layout, level_file, starting_point, tool_backend_options,
+};
+use ferrod_env::files::OwnerOnly as _;
+use ferrod_mvcc::KeySpaceOptions;
+use ferrod_mvcc::backend::{Backend, CheckDepth, Lmdb};
+use ferrod_proto::etcdserverpb::internal_raft_request::Request;
+use ferrod_raftlog::{Entry, EntryKind, HardState, Identity, SnapshotMeta, is_newcomer};
+use ferrod_snapshot::{Backup, V2Member, v2_store_json};
+use ferrod_store::{Cluster, ClusterLevel, MinorVersion, Store};
+
+use super::{etcd_log, snap_file};
+use crate::error::{Error, require};
+use crate::exchange::{self, ConversionProgress, ConversionStep, Exchange};
+use crate::{import, stopped};
+
+const TARGETS: [&str; 2] = ["3.6", "3.7"];
+
+/// What to do if the database is behind the log.
+const RESTART: &str = "start ferrod once more, wait until it is ready, and stop it with SIGTERM";
+
+/// What [`to_etcd`] has found or done.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ToEtcd {
+    /// The directory is etcd's now.
+    Converted,
+    /// It was etcd's already.
+    WasEtcds,
+    /// No member has stored anything in it.
+    WasEmpty,
+}
+
+/// Turns the directory of a stopped member into one on which etcd of the version `target` (`3.6` or
+/// `3.7`) starts as the same member. The log stays in its directory.
+///
+/// # Errors
+/// [`Error`]. ferrod can still start on the directory then.
+pub fn to_etcd(
+    dirs: &Directories,
+    target: &str,
+    progress: ConversionProgress<'_>,
+) -> Result<ToEtcd, Error> {
+    let target = parse(target)?;
+    require(&dirs.data_dir)?;
+    exchange::resume(dirs, progress)?;
+    let member_dir = dirs.member_dir();
+    if ferrod_datadir::is_etcds(dirs)? {
+        return Ok(ToEtcd::WasEtcds);
+    }
+    if is_empty(dirs)? {
+        return Ok(ToEtcd::WasEmpty);
+    }
+    level_file::refuse_newer(&member_dir).map_err(ferrod_datadir::Error::Version)?;
+    refuse_unsound(&member_dir)?;
+    if !ferrod_datadir::is_initialized(dirs)? {
+        return Err(Error::Damaged(format!(
+            "{} holds no log of ferrod; if it is elsewhere, name it with --wal-dir",
+            dirs.wal_dir().display()
+        )));
+    }
+    let claimed = DataDir::claim(dirs, false)?;
+    let wal_lock = claimed.wal.join(layout::LOCK_FILE);
+    exchange::give(&member_dir, &dirs.data_dir.join(layout::LOCK_FILE))?;
+    exchange::give(&claimed.wal, &wal_lock)?;
+    let mut member = FerrodMember::open(dirs)?;
+    let cluster = member.store.cluster();
+    check_level(cluster.level(), &cluster.load(), &member.entries)?;
+    check_version(target, &cluster.load(), &member.entries)?;
+    // Nothing is deleted meanwhile, so no rows are held.
+    let export = member.store.keyspace().views().export(0);
+    let backup = Backup::new(export.map_err(Error::storage)?).map_err(Error::storage)?;
+    let log_bytes = member
+        .entries
+        .iter()
+        .map(|entry| entry.payload.len() as u64);
+    let bytes = [backup.file_bytes(), log_bytes.sum()];
+    Exchange::run(dirs, bytes, progress, |new, progress| {
+        member.write(backup, new, progress)
+    })?;
+    claimed.release_wal();
+    // etcd only warns of it.
+    let _harmless = std::fs::remove_file(wal_lock);
+    Ok(ToEtcd::Converted)
+}
+
+fn parse(target: &str) -> Result<MinorVersion, Error> {
+    let version = MinorVersion::parse(target.strip_prefix('v').unwrap_or(target));
+    let version = version.filter(|version| TARGETS.contains(&version.to_string().as_str()));
+    version.ok_or_else(|| {
+        Error::InvalidVersion(format!("--to-etcd must be 3.6 or 3.7, not {target:?}"))
+    })
+}
+
+/// Whether this is a new volume. A folder around a data directory is not, so that a wrong path is
+/// noticed.
+fn is_empty(dirs: &Directories) -> Result<bool, Error> {
+    if dirs.member_dir().exists() {
+        return Ok(false);
+    }
+    let entries = std::fs::read_dir(&dirs.data_dir);
+    let entries = entries.map_err(|error| Error::file("open", &dirs.data_dir, error))?;
+    let mut names = entries.flatten().map(|entry| entry.file_name());
+    match names.all(|name| name == layout::LOST_AND_FOUND || name == layout::LOCK_FILE) {
+        true => Ok(true),
+        false => Err(ferrod_datadir::not_ours(&dirs.data_dir).into()),
+    }
+}
+
+/// etcd would serve the data of a member that has doubts about them.
+fn refuse_unsound(member_dir: &Path) -> Result<(), Error> {
+    let markers = [layout::RECOVERING, layout::REPLACING, layout::UNCONFIRMED];
+    let is_marked = markers.iter().any(|name| member_dir.join(name).exists());
+    let is_new = is_newcomer(member_dir).map_err(|error| Error::file("open", member_dir, error))?;
+    if !is_marked && !is_new {
+        return Ok(());
+    }
+    Err(Error::Unsupported(format!(
+        "this member has not been found equal to the others, so its data may be incomplete or wrong: {RESTART}; or remove it from \
+         the cluster, and add an etcd with an empty directory"
+    )))
+}
+
+/// Below the level of etcd's peers, ferrod applies some entries by rules of its own. That is harmless
+/// only if no entry is left to apply, and no other member goes on with these rules.
+fn check_level(level: ClusterLevel, cluster: &Cluster, entries: &[Entry]) -> Result<(), Error> {
+    let needed = ClusterLevel::ETCD_PEERS;
+    if level >= needed {
+        return Ok(());
+    }
+    let advice = if cluster.members.present.len() > 1 {
+        format!(
+            "run this release without --max-cluster-level on all members, until they log that the level is {needed}"
+        )
+    } else if entries.iter().any(|entry| !entry.payload.is_empty()) {
+        RESTART.to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(Error::Unsupported(format!(
+        "the cluster has level {level}, and only from level {needed} on does it apply entries as etcd does: {advice}"
+    )))
+}
+
+/// etcd stops at a cluster version above its own, in its database or in an entry that it applies.
+fn check_version(target: MinorVersion, cluster: &Cluster, entries: &[Entry]) -> Result<(), Error> {
+    let logged: Vec<MinorVersion> = entries.iter().filter_map(version_in).collect();
+    let versions = || {
+        cluster
+            .decided_version()
+            .into_iter()
+            .chain(logged.iter().copied())
+    };
+    let (Some(highest), Some(last)) = (versions().max(), versions().last()) else {
+        return Err(Error::Unsupported(format!(
+            "the cluster has not agreed on a version yet: {RESTART}"
+        )));
+    };
+    if highest <= target {
+        return Ok(());
+    }
+    let advice = match last <= target {
+        true => RESTART.to_owned(),
+        false => format!(
+            "start ferrod again, run `ferroctl downgrade enable {target}`, and wait until `ferroctl endpoint status` shows the \
+             storage version {target} on this member"
+        ),
+    };
+    Err(Error::Unsupported(format!(
+        "etcd {target} does not start on data with the cluster version {highest}: {advice}"
+    )))
+}
+
+fn version_in(entry: &Entry) -> Option<MinorVersion> {
+    if entry.kind != EntryKind::Normal {
+        return None;
+    }
+    match Store::decode(entry.payload.clone()).ok()?.request? {
+        Request::ClusterVersionSet(set) => MinorVersion::parse(&set.ver),
+        _ => None,
+    }
+}
+
+/// The opened files of a stopped member.
+struct FerrodMember {
+    identity: Identity,
+    store: Store,
+    /// The last applied entry.
+    applied: SnapshotMeta,
+    /// The entries after it.
+    entries: Vec<Entry>,
+    hard_state: HardState,
+}
+
+impl FerrodMember {
+    fn open(dirs: &Directories) -> Result<FerrodMember, Error> {
+        let (identity, log) = stopped::read_log(&dirs.wal_dir())?;
+        let backend_dir = dirs.backend_dir();
+        // Opening would create an empty one.
+        if !Lmdb::exists(&backend_dir).map_err(Error::storage)? {
+            return Err(ferrod_datadir::not_ours(&dirs.data_dir).into());
+        }
+        // A damaged page could end this process by a signal.
+        let opened = Lmdb::recover(&backend_dir, tool_backend_options(), CheckDepth::Everything);
+        let backend: Arc<dyn Backend> = Arc::new(opened.map_err(Error::storage)?.0);
+        let opened = finish_install(&*backend, log.snapshot())
+            .map_err(Error::storage)
+            .and_then(|()| {
+                Store::open(backend, KeySpaceOptions::default()).map_err(Error::storage)
+            });
+        // Opening may have made files, and ferrod must be able to start after a refusal.
+        exchange::give(&dirs.member_dir(), &backend_dir)?;
+        let (mut store, _flusher) = opened?;
+        let from = starting_point(&mut store).map_err(Error::storage)?;
+        if from.conf_state.voters.is_empty() {
+            return Err(Error::Unsupported(format!(
+                "the member has stored no data yet: {RESTART}"
+            )));
+        }
+        let mut log = log.into_checked(&from).map_err(|error| {
+            Error::Damaged(format!("the log does not fit the database: {error}"))
+        })?;
+        log.entries.retain(|entry| entry.index > from.applied);
+        Ok(FerrodMember {
+            identity,
+            store,
+            applied: SnapshotMeta {
+                index: from.applied,
+                term: from.applied_term,
+                conf: from.conf_state,
+            },
+            entries: log.entries,
+            hard_state: log.hard_state,
+        })
+    }
+
+    /// Writes etcd's files, and closes ferrod's.
+    fn write(
+        self,
+        backup: Backup,
+        new: &Exchange,
+        progress: ConversionProgress<'_>,
+    ) -> Result<(), Error> {
+        let snap_dir = layout::etcd_snap_dir(&new.member());
+        new.make_dir(&snap_dir)?;
+        let database = layout::etcd_database(&new.member());
+        write_file(&database, |file| write_database(backup, file, progress))?;
+        // The old files will be deleted, so this one is read once more.
+        let stored = import::open_database(&database)?.applied();
+        if stored != (self.applied.index.0, Some(self.applied.term.0)) {
+            let text = format!(
+                "{} does not end with entry {}",
+                database.display(),
+                self.applied.index
+            );
+            return Err(Error::Damaged(text));
+        }
+        let store = v2_store(&self.store.cluster().load());
+        let (name, bytes) = snap_file::encode(&self.applied, store.into());
+        write_file(&snap_dir.join(name), |file| file.write_all(&bytes))?;
+        exchange::sync(&snap_dir)?;
+        write_file(&new.log().join(etcd_log::writer::FILE_NAME), |file| {
+            etcd_log::writer::write(
+                file,
+                self.identity,
+                &self.applied,
+                &self.entries,
+                self.hard_state,
+            )
+        })
+    }
+}
+
+/// Writes a backup without its checksum.
+fn write_database(
+    backup: Backup,
+    file: &mut dyn Write,
+    progress: ConversionProgress<'_>,
+) -> io::Result<()> {
+    let (total, mut bytes) = (backup.file_bytes(), 0);
+    for piece in backup {
+        let piece = piece.map_err(|error| io::Error::other(ferrod_logging::error_chain(&error)))?;
+        if bytes < total {
+            file.write_all(&piece)?;
+            bytes += piece.len() as u64;
+            progress(ConversionStep::Copied { bytes, total });
+        }
+    }
+    Ok(())
+}
+
+fn v2_store(cluster: &Cluster) -> Vec<u8> {
+    let members = cluster.members.present.values().map(|member| V2Member {
+        id: member.id,
+        peer_urls: &member.peer_urls,
+        is_learner: member.is_learner,
+        name: &member.name,
+        client_urls: &member.client_urls,
+    });
+    let removed = cluster.members.removed.iter().copied();
+    v2_store_json(members, removed, cluster.version.as_deref())
+}
+
+/// Creates a file with what `fill` writes, and syncs it.
+fn write_file(
+    path: &Path,
+    fill: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> Result<(), Error> {
+    let mut options = OpenOptions::new();
+    let file = options.write(true).create_new(true).owner_only().open(path);
+    let written = file.and_then(|file| {
+        let mut file = BufWriter::with_capacity(1 << 20, file);
+        fill(&mut file)?;
+        file.into_inner()?.sync_all()
+    });
+    written.map_err(|error| Error::file("write", path, error))
+}
