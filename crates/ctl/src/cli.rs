@@ -87,8 +87,8 @@ pub(crate) enum Command {
     MakeMirror(MakeMirror),
     /// Manages cluster membership
     Member(MemberGroup),
-    /// Converts a stopped etcd member's data directory to ferrod's format
-    #[command(override_usage = "migrate --data-dir <dir> [options]")]
+    /// Converts a stopped member's data directory from etcd's format to ferrod's, or back
+    #[command(override_usage = "migrate (--data-dir <dir> | --check) [options]")]
     Migrate(Migrate),
     /// Transfers leadership to another member of the cluster
     #[command(override_usage = "move-leader <transferee-member-id>")]

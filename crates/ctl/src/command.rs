@@ -90,7 +90,7 @@ pub(crate) async fn run(command: Command, session: &mut Session<'_, '_>) -> Resu
             MemberCommand::Remove(args) => member::remove(args, session).await,
             MemberCommand::Update(args) => member::update(args, session).await,
         },
-        Command::Migrate(args) => offline::migrate(args, session),
+        Command::Migrate(args) => offline::migrate(args, session).await,
         Command::MoveLeader(args) => move_leader::run(args, session).await,
         Command::Options(_) => help::options(session),
         Command::Put(args) => put::run(args, session).await,

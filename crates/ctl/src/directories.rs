@@ -204,9 +204,12 @@ pub(crate) fn directory(word: Option<Vec<u8>>) -> Bytes {
 
 /// The name of an entry inside of its directory.
 pub(crate) fn short_name(name: &Bytes, parent: &Bytes) -> String {
-    let short = name.get(parent.len()..).unwrap_or_default();
-    // Keys are any bytes, and must not control the terminal.
-    let text = String::from_utf8_lossy(short);
+    printable(name.get(parent.len()..).unwrap_or_default())
+}
+
+/// Any bytes as text that cannot control the terminal.
+pub(crate) fn printable(bytes: &[u8]) -> String {
+    let text = String::from_utf8_lossy(bytes);
     text.chars()
         .flat_map(|c| match c.is_control() || sets_layout(c) {
             true => c.escape_default().collect::<Vec<_>>(),

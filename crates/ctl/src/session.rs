@@ -272,12 +272,21 @@ impl Settings {
 
     /// Reads the metrics of the member at an endpoint.
     pub(crate) async fn metrics_of(&self, endpoint: &str) -> Result<String, ferrod_client::Error> {
+        self.page_of(endpoint, "/metrics").await
+    }
+
+    /// Reads an HTTP page of the member at an endpoint.
+    pub(crate) async fn page_of(
+        &self,
+        endpoint: &str,
+        path: &str,
+    ) -> Result<String, ferrod_client::Error> {
         let config = Config {
             endpoints: vec![endpoint.to_owned()],
             call_timeout: Some(self.timeout),
             ..self.config.clone()
         };
-        ferrod_client::read_page(&config, "/metrics").await
+        ferrod_client::read_page(&config, path).await
     }
 
     /// Creates a client for one endpoint.

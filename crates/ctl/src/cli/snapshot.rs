@@ -83,12 +83,19 @@ pub(crate) struct SnapshotRestore {
 
 #[derive(Debug, Args)]
 pub(crate) struct Migrate {
-    /// Path to the data directory of the stopped etcd member
+    /// Path to the data directory of the stopped member
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) data_dir: String,
-    /// Path to etcd's write-ahead log directory, if it is outside the data directory
+    /// Path to the member's write-ahead log directory, if it is outside the data directory
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) wal_dir: String,
+    /// Check whether the running cluster at --endpoints can move to ferrod, print the steps, and
+    /// change nothing
+    #[arg(long)]
+    pub(crate) check: bool,
+    /// Convert ferrod's data directory back for this version of etcd: 3.6 or 3.7
+    #[arg(long, value_name = "string")]
+    pub(crate) to_etcd: Option<String>,
     /// Keep etcd's format, and convert the data to the storage version of this etcd release, such
     /// as 3.6
     #[arg(long, value_name = "string", default_value = "")]

@@ -84,6 +84,8 @@ pub(crate) fn tree(program: &'static str) -> clap::Command {
                 migrate
                     .about("Converts a stopped etcd member's data to another storage version")
                     .override_usage("migrate --data-dir <dir> --target-version <version> [options]")
+                    .mut_arg("check", |flag| flag.hide(true))
+                    .mut_arg("to_etcd", |flag| flag.hide(true))
             })
             .mut_subcommand("snapshot", |group| {
                 group.mut_subcommand("save", |save| save.hide(true))

@@ -7,8 +7,8 @@ use crate::session::Session;
 use crate::{Error, Terminal};
 
 pub(super) use self::{
-    refuse as migrate, refuse as restore, refuse as status, refuse as wal_dump,
-    refuse_later as defrag, refuse_later as hashkv,
+    refuse as restore, refuse as status, refuse as wal_dump, refuse_later as defrag,
+    refuse_later as hashkv, refuse_later as migrate,
 };
 
 fn missing() -> Error {

@@ -1,8 +1,10 @@
-//! `migrate`: turns the data directory of a stopped etcd into one of ferrod. That of etcdutl changes
-//! the version of etcd's files instead.
+//! `migrate`: turns the data directory of a stopped etcd into one of ferrod, or back. That of
+//! etcdutl changes the version of etcd's files instead.
+
+mod check;
 
 use ferrod_datadir::Directories;
-use ferrod_migrate::VersionChange;
+use ferrod_migrate::{ConversionStep, ToEtcd, VersionChange};
 use serde_json::json;
 
 use super::{warn_of_missing_leases, with_progress};
@@ -10,14 +12,30 @@ use crate::cli::Migrate;
 use crate::error::chain;
 use crate::names::ETCDUTL;
 use crate::session::Session;
-use crate::{Error, help, log_line};
+use crate::{Error, Terminal, help, log_line};
 
-pub(in crate::command) fn run(args: Migrate, session: &mut Session<'_, '_>) -> Result<(), Error> {
+pub(in crate::command) async fn run(
+    args: Migrate,
+    session: &mut Session<'_, '_>,
+) -> Result<(), Error> {
     let dirs = Directories {
         data_dir: (&args.data_dir).into(),
         wal_dir: (!args.wal_dir.is_empty()).then(|| (&args.wal_dir).into()),
     };
-    if session.program == ETCDUTL || !args.target_version.is_empty() {
+    let modes = [
+        args.check,
+        args.to_etcd.is_some(),
+        !args.target_version.is_empty(),
+    ];
+    let modes = modes.into_iter().filter(|is_given| *is_given).count();
+    if modes > 1 {
+        let message = "--check, --to-etcd and --target-version cannot be combined";
+        return Err(Error::bad_arguments(message));
+    }
+    if args.check {
+        return check::run(&args, session).await;
+    }
+    if args.to_etcd.is_none() && (session.program == ETCDUTL || modes == 1) {
         return set_version(&args, &dirs, session);
     }
     if args.data_dir.is_empty() || !args.words.is_empty() {
@@ -25,6 +43,9 @@ pub(in crate::command) fn run(args: Migrate, session: &mut Session<'_, '_>) -> R
         return Err(Error::bad_arguments(message));
     }
     let terminal = &mut *session.terminal;
+    if let Some(version) = &args.to_etcd {
+        return to_etcd(&dirs, version, terminal);
+    }
     let migrated = with_progress(terminal, |progress| {
         ferrod_migrate::migrate(&dirs, progress)
     })?;
@@ -38,6 +59,22 @@ pub(in crate::command) fn run(args: Migrate, session: &mut Session<'_, '_>) -> R
         migrated.kept.display()
     ))?;
     Ok(())
+}
+
+fn to_etcd(dirs: &Directories, version: &str, terminal: &mut Terminal<'_>) -> Result<(), Error> {
+    let outcome = with_progress(terminal, |progress| {
+        ferrod_migrate::to_etcd(dirs, version, &mut |step| {
+            if let ConversionStep::Copied { bytes, total } = step {
+                progress(bytes, total);
+            }
+        })
+    })?;
+    let dir = dirs.data_dir.display();
+    Ok(terminal.say(match outcome {
+        ToEtcd::WasEtcds => format!("{dir} is a data directory of etcd already."),
+        ToEtcd::WasEmpty => format!("{dir} is empty: there is nothing to convert."),
+        _ => format!("{dir} is a data directory of etcd now. Start etcd {version} on it."),
+    })?)
 }
 
 fn set_version(

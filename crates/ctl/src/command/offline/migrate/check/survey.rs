@@ -1,0 +1,286 @@
+//! Asks a cluster for all that the check needs.
+
+use std::fs::File;
+use std::io::Write as _;
+use std::path::Path;
+
+use ferrod_client::proto::usage::UsageRequest;
+use ferrod_client::proto::{AlarmMember, Member, StatusResponse};
+use ferrod_client::{Client, Code};
+use ferrod_env::files::OwnerOnly as _;
+use serde::Deserialize;
+
+use crate::Error;
+use crate::error::chain;
+use crate::interrupt::Interrupt;
+use crate::session::Settings;
+
+/// With more permissions, etcd's order of those with the same key is not defined.
+const SORTED_PERMISSIONS_MAX: usize = 12;
+
+/// What a cluster has answered.
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    pub(super) cluster_id: u64,
+    pub(super) members: Vec<SurveyedMember>,
+    pub(super) has_auth: bool,
+    pub(super) alarms: Vec<AlarmMember>,
+    /// Roles that ferrod and etcd may change in different ways.
+    pub(super) ambiguous_roles: Vec<String>,
+    pub(super) trial: TrialConversion,
+    /// Why the disk of `--data-dir` is too small.
+    pub(super) lack_of_space: Option<String>,
+}
+
+#[derive(Debug)]
+pub(super) struct SurveyedMember {
+    pub(super) listed: Member,
+    /// The error is the reason why there are none.
+    pub(super) answers: Result<MemberAnswers, String>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct MemberAnswers {
+    pub(super) endpoint: String,
+    pub(super) status: StatusResponse,
+    pub(super) is_ferrod: bool,
+    /// From `/version`.
+    pub(super) cluster_version: Option<String>,
+    /// The arguments of its program, from `/debug/vars`.
+    pub(super) flags: Option<Vec<String>>,
+}
+
+/// The outcome of importing a backup of the cluster.
+#[derive(Debug, Default)]
+pub(super) enum TrialConversion {
+    /// No etcd has answered.
+    #[default]
+    Needless,
+    /// The data take this many bytes.
+    Converted(u64),
+    Refused(String),
+    NotTried(String),
+}
+
+impl Survey {
+    pub(super) async fn take(
+        settings: &Settings,
+        data_dir: Option<&Path>,
+    ) -> Result<Survey, Error> {
+        let client = settings.client(Some(settings.timeout)).await?;
+        let list = client.member_list(true).await?;
+        let mut survey = Survey {
+            cluster_id: list.header.map_or(0, |header| header.cluster_id),
+            has_auth: client.auth_status().await?.enabled,
+            alarms: client.alarm_list().await?.alarms,
+            ambiguous_roles: ambiguous_roles(&client).await?,
+            ..Survey::default()
+        };
+        for listed in list.members {
+            let answers = ask(&listed, settings).await;
+            survey.members.push(SurveyedMember { listed, answers });
+        }
+        survey
+            .members
+            .sort_by(|one, other| one.listed.name.cmp(&other.listed.name));
+        // A follower has more time than the leader, and a learner sends no backups.
+        let voters = survey
+            .etcds()
+            .filter(|(member, _)| !member.listed.is_learner);
+        let source = voters.min_by_key(|(member, _)| Some(member.listed.id) == survey.leader());
+        if let Some((_, answers)) = source {
+            survey.trial = try_conversion(answers, settings).await?;
+        }
+        if let Some(dir) = data_dir {
+            let lack = ferrod_migrate::check_space(dir, survey.largest_database()).err();
+            survey.lack_of_space = lack.map(|error| chain(&error));
+        }
+        Ok(survey)
+    }
+
+    /// The members that have answered.
+    pub(super) fn answered(&self) -> impl Iterator<Item = (&SurveyedMember, &MemberAnswers)> {
+        let members = self.members.iter();
+        members.filter_map(|member| Some((member, member.answers.as_ref().ok()?)))
+    }
+
+    /// Those of them that run etcd.
+    pub(super) fn etcds(&self) -> impl Iterator<Item = (&SurveyedMember, &MemberAnswers)> {
+        self.answered().filter(|(_, answers)| !answers.is_ferrod)
+    }
+
+    pub(super) fn leader(&self) -> Option<u64> {
+        let newest = self
+            .answered()
+            .max_by_key(|(_, answers)| answers.status.raft_term);
+        newest.map(|(_, answers)| answers.status.leader)
+    }
+
+    /// Such as `3.6`. The version of the storage follows that of the cluster.
+    pub(super) fn cluster_version(&self) -> Option<String> {
+        let all = || self.answered().map(|(_, answers)| answers);
+        let stated = all().filter_map(|answers| answers.cluster_version.as_deref());
+        let stored = all().map(|answers| answers.status.storage_version.as_str());
+        stated.chain(stored).find_map(minor_version)
+    }
+
+    pub(super) fn largest_database(&self) -> u64 {
+        let sizes = self.etcds().map(|(_, answers)| answers.database_bytes());
+        sizes.max().unwrap_or(0)
+    }
+
+    pub(super) fn converted_bytes(&self) -> Option<u64> {
+        match self.trial {
+            TrialConversion::Converted(bytes) => Some(bytes),
+            _ => None,
+        }
+    }
+}
+
+impl SurveyedMember {
+    /// A member has no name until it has started.
+    pub(super) fn name(&self) -> String {
+        match self.listed.name.is_empty() {
+            true => format!("{:x}", self.listed.id),
+            false => self.listed.name.clone(),
+        }
+    }
+}
+
+impl MemberAnswers {
+    pub(super) fn database_bytes(&self) -> u64 {
+        self.status.db_size.try_into().unwrap_or(0)
+    }
+
+    /// `None` if there is no limit, or etcd is too old to report it.
+    pub(super) fn quota(&self) -> Option<u64> {
+        self.status
+            .db_size_quota
+            .try_into()
+            .ok()
+            .filter(|bytes| *bytes > 0)
+    }
+}
+
+/// `3.6` for `3.6.14`.
+pub(super) fn minor_version(version: &str) -> Option<String> {
+    let mut numbers = version.split('.').map(|part| part.parse::<u32>().ok());
+    Some(format!("{}.{}", numbers.next()??, numbers.next()??))
+}
+
+async fn ask(member: &Member, settings: &Settings) -> Result<MemberAnswers, String> {
+    let mut answers = Err("it has never started".to_owned());
+    for endpoint in &member.client_urls {
+        answers = match ask_at(endpoint, settings).await {
+            Ok(found)
+                if found
+                    .status
+                    .header
+                    .is_some_and(|header| header.member_id == member.id) =>
+            {
+                return Ok(found);
+            }
+            Ok(_) => Err(format!("another member answers at {endpoint}")),
+            Err(error) => Err(format!("{endpoint}: {}", error.with_cause())),
+        };
+    }
+    answers
+}
+
+async fn ask_at(
+    endpoint: &str,
+    settings: &Settings,
+) -> Result<MemberAnswers, ferrod_client::Error> {
+    #[derive(Deserialize)]
+    struct Fields {
+        etcdcluster: Option<String>,
+        cmdline: Option<Vec<String>>,
+    }
+    let client = settings.connect_to(endpoint).await?;
+    let status = client.status().await?;
+    let is_ferrod = match client.usage(UsageRequest::default()).await {
+        Ok(_) => true,
+        // etcd does not have this call. ferrod may refuse it, for example as a learner.
+        Err(ferrod_client::Error::Status { code, .. }) => code != Code::Unimplemented,
+        Err(error) => return Err(error),
+    };
+    // The pages may be on another port.
+    let page = async |path| {
+        let text = settings.page_of(endpoint, path).await.ok()?;
+        serde_json::from_str::<Fields>(&text).ok()
+    };
+    let command_line = page("/debug/vars").await.and_then(|fields| fields.cmdline);
+    Ok(MemberAnswers {
+        endpoint: endpoint.to_owned(),
+        status,
+        is_ferrod,
+        cluster_version: page("/version").await.and_then(|fields| fields.etcdcluster),
+        flags: command_line.map(|words| words.into_iter().skip(1).collect()),
+    })
+}
+
+async fn ambiguous_roles(client: &Client) -> Result<Vec<String>, Error> {
+    let mut roles = Vec::new();
+    for role in client.role_list().await?.roles {
+        let permissions = client.role_get(&role).await?.perm;
+        let has_equal_keys = permissions
+            .windows(2)
+            .any(|pair| pair[0].key == pair[1].key);
+        if permissions.len() > SORTED_PERMISSIONS_MAX && has_equal_keys {
+            roles.push(role);
+        }
+    }
+    Ok(roles)
+}
+
+/// Imports a backup into a temporary folder, which is the only sure way to find data that ferrod
+/// refuses.
+async fn try_conversion(
+    source: &MemberAnswers,
+    settings: &Settings,
+) -> Result<TrialConversion, Error> {
+    let mut interrupt = Interrupt::new()?;
+    let (temporary, bytes) = (std::env::temp_dir(), source.database_bytes());
+    if ferrod_migrate::check_space(&temporary, bytes.saturating_mul(2)).is_err() {
+        return Ok(TrialConversion::NotTried(format!(
+            "{} has no room for two copies of the database; set TMPDIR",
+            temporary.display()
+        )));
+    }
+    let unwritable = |error| ferrod_datadir::Error::file("mkdir in", &temporary, error);
+    let folder =
+        tempfile::TempDir::with_prefix_in("ferroctl-check-", &temporary).map_err(unwritable)?;
+    // Only this user may read what is in it.
+    let private = folder.path().join("private");
+    std::fs::DirBuilder::new()
+        .owner_only()
+        .create(&private)
+        .map_err(unwritable)?;
+    let backup = private.join("backup.db");
+    let saved = tokio::select! {
+        saved = save(&source.endpoint, settings, &backup) => saved,
+        () = interrupt.received() => return Err(Error::canceled()),
+    };
+    if let Err(error) = saved {
+        return Ok(TrialConversion::NotTried(format!(
+            "no backup from {}: {error}",
+            source.endpoint
+        )));
+    }
+    let tried = ferrod_migrate::try_conversion(&backup, &private);
+    Ok(tried.map_or_else(
+        |error| TrialConversion::Refused(chain(&error)),
+        TrialConversion::Converted,
+    ))
+}
+
+async fn save(endpoint: &str, settings: &Settings, path: &Path) -> Result<(), Error> {
+    let client = settings.client_of(endpoint).await?;
+    let mut responses = client.snapshot_within(settings.timeout).await?;
+    let unwritable = |error| ferrod_datadir::Error::file("write", path, error);
+    let mut file = File::create_new(path).map_err(unwritable)?;
+    while let Some(response) = responses.next().await? {
+        file.write_all(&response.blob).map_err(unwritable)?;
+    }
+    Ok(())
+}
