@@ -45,6 +45,7 @@ mod error;
 mod etcd_database;
 mod orphaned_keys;
 mod state;
+mod v2_store;
 
 pub use backup::{Backup, BackupVerifier};
 pub use compat::*;
@@ -52,6 +53,7 @@ pub use error::Error;
 pub use etcd_database::{EtcdDatabase, Imported};
 pub use orphaned_keys::{ExactImportError, OrphanedKeys};
 pub use state::{Decoder, Header, Item, Position, Receiver, Sender, SnapshotRow, Totals};
+pub use v2_store::{V2Member, v2_store_json};
 
 /// Compiles the example in the README.
 #[cfg(doctest)]
