@@ -9,6 +9,7 @@ mod apply_queue;
 mod chunks;
 mod convert;
 mod election;
+mod etcd_peers;
 mod fetches;
 mod forwarded;
 mod in_flight;
@@ -39,6 +40,7 @@ use raft::RawNode;
 
 use self::apply_queue::ApplyQueue;
 use self::election::{FastElection, PendingCampaign, RemovalNotice};
+use self::etcd_peers::EtcdPeers;
 use self::forwarded::ForwardedBatches;
 use self::in_flight::InFlight;
 use self::liveness::LastHeard;
@@ -68,6 +70,7 @@ pub struct Core {
     reads: Reads,
     forwarded: ForwardedBatches,
     in_flight: InFlight,
+    etcd_peers: EtcdPeers,
     /// Term and vote on disk. A message that relies on them must wait until these are the current
     /// ones.
     durable_vote: (Term, MemberId),
@@ -149,6 +152,7 @@ impl Core {
             reads: Reads::new(config.member, config.boot_nonce, config.read_retry_ticks),
             forwarded: ForwardedBatches::default(),
             in_flight: InFlight::default(),
+            etcd_peers: EtcdPeers::default(),
             durable_vote: (hard_state.term, hard_state.vote),
             commit_unwritten: false,
             soft: SoftState {
@@ -200,11 +204,13 @@ impl Core {
         inputs: impl IntoIterator<Item = Input>,
         actions: &mut Vec<Action>,
     ) {
+        let earlier = actions.len();
         for input in inputs {
             self.step(input, actions);
             self.set_timeout();
         }
         self.settle(actions);
+        self.etcd_peers.adapt_sent(&mut actions[earlier..]);
     }
 
     fn step(&mut self, input: Input, actions: &mut Vec<Action>) {
@@ -247,6 +253,7 @@ impl Core {
         if matches!(message.body, PeerBody::Vote { .. }) && self.removed.contains(&message.from) {
             return;
         }
+        self.etcd_peers.adapt_received(&mut message);
         if let Err(refusal) = self.validate(&message) {
             return self.refuse(message, refusal, actions);
         }
@@ -337,6 +344,7 @@ impl Core {
             writing: self.ready_queue.is_writing(),
             reads_waiting: raft.pending_read_count(),
             proposal_bytes_max: self.config.limits.proposal_bytes_max,
+            is_from_etcd: self.etcd_peers.contains(message.from),
             is_member: &|member| raft.prs().get(member.0).is_some(),
             term_at: &|index| Some(Term(raft.raft_log.term(index).ok()?)).filter(|t| t.0 > 0),
         };

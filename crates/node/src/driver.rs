@@ -187,6 +187,7 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
             NodeEvent::Propose(proposal) => self.proposals.push_back(proposal),
             NodeEvent::Withdraw(id) => drop(self.withdrawn.insert(id)),
             NodeEvent::Reachable(peer) => self.core.reachable(peer, &mut self.actions),
+            NodeEvent::EtcdPeer(peer, is_etcd) => self.core.set_etcd_peer(peer, is_etcd),
             NodeEvent::Read(callback) => self.add_read(callback),
             // A leader would send entries as fast as they are written, and the stop would never end.
             NodeEvent::Peer(..) if self.stopping && !self.waits_for_successor(now) => {}

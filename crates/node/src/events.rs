@@ -131,6 +131,11 @@ impl NodeHandle {
         self.send(NodeEvent::Reachable(peer));
     }
 
+    /// Whether this peer runs etcd. Call this before the first message of each connection with it.
+    pub fn set_etcd_peer(&self, peer: MemberId, is_etcd: bool) {
+        self.send(NodeEvent::EtcdPeer(peer, is_etcd));
+    }
+
     /// This peer seems to be dead: no connection with it is left, and a new one has failed. If it
     /// led, an election follows. A connection that merely breaks is no reason to call this.
     pub fn disconnected(&self, peer: MemberId) {
@@ -242,6 +247,7 @@ pub(crate) enum NodeEvent {
     Propose(Proposal),
     Withdraw(ProposalId),
     Reachable(MemberId),
+    EtcdPeer(MemberId, bool),
     Read(ReadCallback),
     Peer(Vec<PeerMessage>, Option<Permit>),
     Progress(ProgressCallback),

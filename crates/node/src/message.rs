@@ -12,7 +12,7 @@ pub struct PeerMessage {
     /// The receiver.
     pub to: MemberId,
     /// The sender's term, or for a pre-vote the term it would campaign in; 0 for
-    /// [`PeerBody::ReadIndex`].
+    /// [`PeerBody::ReadIndex`], and for [`PeerBody::Propose`] to or from an etcd.
     pub term: Term,
     /// The content.
     pub body: PeerBody,
@@ -105,7 +105,7 @@ pub enum PeerBody {
         context: Bytes,
     },
     /// Proposals that a follower forwards. The receiver only accepts them while it leads the
-    /// message's term.
+    /// message's term. Without a term they are never sent again, and any leader accepts them.
     Propose(Forward),
     /// A snapshot of the leader's state machine, because entries that the receiver lacks were
     /// purged. Delivered when the whole snapshot has arrived.

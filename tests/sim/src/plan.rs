@@ -59,6 +59,8 @@ pub(super) struct Plan {
     pub(super) is_restored: bool,
     /// Whether some clients give up a call after a few milliseconds.
     pub(super) has_impatient_clients: bool,
+    /// Whether members behave like etcd in some of their runs.
+    pub(super) has_etcds: bool,
 }
 
 /// A kind of trouble.
@@ -175,8 +177,13 @@ impl Plan {
             has_users: seed % 3 == 2,
             is_restored: seed % 5 == 3,
             has_impatient_clients: seed % 7 < 2,
+            has_etcds: has_etcds(seed),
         }
     }
+}
+
+fn has_etcds(seed: u64) -> bool {
+    seed % 11 == 6
 }
 
 fn troubles(rng: &mut Rng, seed: u64) -> Vec<Trouble> {
@@ -184,6 +191,8 @@ fn troubles(rng: &mut Rng, seed: u64) -> Vec<Trouble> {
         .iter()
         .flat_map(|trouble| std::iter::repeat_n(*trouble, rng.usize(0..4)))
         .collect();
+    // No member recovers from an etcd.
+    chosen.retain(|trouble| *trouble != Trouble::Damage || !has_etcds(seed));
     if chosen.is_empty() {
         chosen.push(Trouble::Kill);
     }

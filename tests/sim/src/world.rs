@@ -8,6 +8,7 @@ mod act;
 mod administrator;
 mod calls;
 mod damage;
+mod etcd_links;
 mod finish;
 mod heal;
 mod members;
@@ -41,6 +42,7 @@ use super::trace::Trace;
 use super::users::Users;
 use super::workload::Client;
 use calls::{Call, Reply};
+use etcd_links::EtcdLinks;
 use heal::Question;
 use membership::Roster;
 use states::Transfer;
@@ -91,6 +93,7 @@ pub(super) struct World {
     agenda: BinaryHeap<Due>,
     planned: u64,
     network: SimNetwork<PeerMessage>,
+    etcd_links: EtcdLinks,
     held: BTreeMap<u64, PeerMessage>,
     /// Members that the one which cannot be called is connected with.
     dialled: BTreeSet<u64>,
@@ -175,6 +178,7 @@ impl World {
             now: Duration::ZERO,
             agenda: BinaryHeap::new(),
             planned: 0,
+            etcd_links: EtcdLinks::default(),
             held: BTreeMap::new(),
             dialled: BTreeSet::new(),
             hosts,

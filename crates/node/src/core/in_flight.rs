@@ -20,12 +20,18 @@
 //! Within a term, messages to the leader can get lost with their connection. On a new connection
 //! all open proposals are sent again under their old numbers, and the leader accepts each number
 //! once (`forwarded.rs`). A proposal whose proposer has given up is left out.
+//!
+//! None of this holds for a leader that runs etcd, which passes a late proposal on to its successor.
+//! What is sent to it belongs to no term, is sent once, and is never reported as lost.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 
 use crate::{Entry, EntryKind, LogIndex, MemberId, Proposal, ProposalId, Term};
+
+/// In place of the term, for proposals to or from an etcd.
+pub(super) const ANY_TERM: Term = Term(0);
 
 /// A batch of payloads with its number.
 pub(super) type Numbered = (u64, Vec<(EntryKind, Bytes)>);
@@ -157,7 +163,7 @@ impl InFlight {
         match entries.last() {
             Some(last) if last.term > self.committed => {
                 self.committed = last.term;
-                lost.extend(self.take_sent(|sent| sent.term < last.term));
+                lost.extend(self.take_sent(|sent| sent.term != ANY_TERM && sent.term < last.term));
             }
             _ => {}
         }

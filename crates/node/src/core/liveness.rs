@@ -43,7 +43,7 @@ impl Core {
     /// is [`Input::Connected`](crate::Input::Connected).
     pub fn reachable(&mut self, peer: MemberId, actions: &mut Vec<Action>) {
         self.repeat_urgent(peer);
-        self.settle(actions);
+        self.handle_all([], actions);
     }
 
     /// Repeats what may have been lost with the old connection, and would otherwise wait for ticks:

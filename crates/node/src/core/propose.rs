@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ferrod_env::{Mutant, mutated};
 use raft::eraftpb::{self, MessageType};
 
-use super::in_flight::Numbered;
+use super::in_flight::{ANY_TERM, Numbered};
 use super::{Core, convert};
 use crate::{
     Action, ConfChange, DropReason, Entry, EntryKind, Forward, LogIndex, MemberId, PeerBody,
@@ -166,16 +166,24 @@ impl Core {
     }
 
     fn forward(&mut self, leader: MemberId, proposals: Vec<Proposal>, actions: &mut Vec<Action>) {
-        let (term, tick) = (Term(self.raft.raft.term), self.ticks);
-        let batch = self.in_flight.send(leader, term, proposals, tick);
-        actions.push(Action::Send(vec![self.message_of(leader, batch)]));
+        let term = match self.etcd_peers.contains(leader) {
+            true => ANY_TERM,
+            false => Term(self.raft.raft.term),
+        };
+        let batch = self.in_flight.send(leader, term, proposals, self.ticks);
+        actions.push(Action::Send(vec![self.message_of(leader, term, batch)]));
     }
 
-    fn message_of(&self, leader: MemberId, (number, proposals): Numbered) -> PeerMessage {
+    fn message_of(
+        &self,
+        leader: MemberId,
+        term: Term,
+        (number, proposals): Numbered,
+    ) -> PeerMessage {
         PeerMessage {
             from: self.config.member,
             to: leader,
-            term: Term(self.raft.raft.term),
+            term,
             body: PeerBody::Propose(Forward {
                 nonce: self.config.boot_nonce,
                 number,
@@ -191,7 +199,9 @@ impl Core {
         self.repeat_urgent(peer);
         let term = Term(self.raft.raft.term);
         let batches = self.in_flight.sent_to(peer, term).into_iter();
-        let messages: Vec<_> = batches.map(|batch| self.message_of(peer, batch)).collect();
+        let messages: Vec<_> = batches
+            .map(|batch| self.message_of(peer, term, batch))
+            .collect();
         if !messages.is_empty() {
             actions.push(Action::Send(messages));
         }
@@ -210,7 +220,7 @@ impl Core {
     /// Proposes the forwarded proposals of another member, but only while this member leads the
     /// term for which they were sent; `in_flight.rs` explains why. Otherwise there is no response
     /// to the sender. It learns at the end of the term that the proposals are lost, or its deadline
-    /// passes.
+    /// passes. Those of an etcd are for any term.
     pub(super) fn take_forward(
         &mut self,
         (from, term): (MemberId, Term),
@@ -227,7 +237,9 @@ impl Core {
         if mutated(Mutant::LateForwardAccepted) {
             (is_leader, only_in_term) = (true, None);
         }
-        if !is_leader || !self.forwarded.is_new(term, from, nonce, number) {
+        if term == ANY_TERM {
+            only_in_term = Some(Term(self.raft.raft.term));
+        } else if !is_leader || !self.forwarded.is_new(term, from, nonce, number) {
             return;
         }
         let unnamed = |(kind, payload)| Proposal {

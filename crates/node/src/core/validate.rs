@@ -41,7 +41,10 @@ const TERM_LEAP_MAX: u64 = 1 << 32;
 const INDEX_LEAP_MAX: u64 = 1 << 32;
 
 /// Length of the context of a read, which consists of member, start and counter.
-const CONTEXT_BYTES: usize = 24;
+pub(super) const CONTEXT_BYTES: usize = 24;
+
+/// Limit of the context of a heartbeat from an etcd, which is a counter or the context of a read.
+const ETCD_CONTEXT_BYTES_MAX: usize = 64;
 
 /// Number of other members' reads that may wait for a quorum. Each member sends about one in five
 /// ticks, and a leader without a quorum steps down after a few of them.
@@ -67,6 +70,8 @@ pub(super) struct LocalState<'a> {
     pub(super) reads_waiting: usize,
     /// Bytes of the largest proposal.
     pub(super) proposal_bytes_max: u64,
+    /// Whether the sender runs etcd.
+    pub(super) is_from_etcd: bool,
     /// Whether a member is in the configuration.
     pub(super) is_member: &'a dyn Fn(MemberId) -> bool,
     /// Returns the term of an entry in the log, if it is known.
@@ -85,7 +90,11 @@ pub(super) fn validate(message: &PeerMessage, view: &LocalState<'_>) -> Result<(
     if message.term.0 > view.term.0 + TERM_LEAP_MAX {
         return Err(Refusal::Number);
     }
-    let needs_term = !matches!(message.body, PeerBody::ReadIndex { .. });
+    let needs_term = match message.body {
+        PeerBody::ReadIndex { .. } => false,
+        PeerBody::Propose(_) => !view.is_from_etcd,
+        _ => true,
+    };
     if needs_term != (message.term.0 > 0) {
         return Err(Refusal::Term);
     }
@@ -164,7 +173,10 @@ fn validate_body(message: &PeerMessage, view: &LocalState<'_>) -> Result<(), Ref
             within_log(commit.0, message.term, view)
         }
         PeerBody::Heartbeat { commit, context } => {
-            short(context)?;
+            // The context of an etcd is only returned to it.
+            if !view.is_from_etcd || context.len() > ETCD_CONTEXT_BYTES_MAX {
+                short(context)?;
+            }
             validate_heartbeat(message, *commit, view)
         }
         PeerBody::HeartbeatResponse { commit, context } => {

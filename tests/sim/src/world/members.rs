@@ -42,7 +42,9 @@ impl World {
     /// A message from a peer has come.
     pub(super) fn hear(&mut self, id: u64, message: PeerMessage) {
         let now = self.now;
-        if let Some(process) = self.running(id) {
+        if let Some(message) = self.over_its_link(id, message)
+            && let Some(process) = self.running(id)
+        {
             process.executor.handle().receive(message);
             self.wake_node(id, now);
         }
@@ -383,12 +385,13 @@ impl World {
                 )
             });
         }
-        for message in told.sent {
+        for mut message in told.sent {
             self.invariants.sent(&message, recovering)?;
             let (from, to) = (message.from.0, message.to.0);
             if !self.is_connected(from, to) {
                 continue;
             }
+            self.etcd_links.send(&mut message);
             match bulk(&message.body) {
                 Some(bytes) => self.network.send_large(now, from, to, message, bytes),
                 None => self.network.send(now, from, to, message),
@@ -559,6 +562,7 @@ impl World {
                     // said of members that wait for each other relies on that.
                     self.network.lose_inbound(id);
                 }
+                self.choose_kind(id);
                 self.invariants.started(id, term, vote)?;
                 // A member that waits for its snapshot has not begun with the backup.
                 if !self.plan.is_restored || began.revision > 1 {

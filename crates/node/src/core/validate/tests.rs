@@ -43,6 +43,7 @@ fn view(is_member: &dyn Fn(MemberId) -> bool) -> LocalState<'_> {
         writing: false,
         reads_waiting: 0,
         proposal_bytes_max: 100,
+        is_from_etcd: false,
         is_member,
         term_at: &|index| match index {
             // These entries are no longer in the log.
