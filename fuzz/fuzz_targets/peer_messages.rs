@@ -2,98 +2,23 @@
 //! impossible messages must be dropped before they reach raft-rs, which would panic.
 //!
 //! The input consists of the bytes of a connection after its hello, which are encoded
-//! `ferrod.peer.v1.Messages`. After each message the member's disk and state machine finish their
-//! work, and time passes.
+//! `ferrod.peer.v1.Messages`.
 #![no_main]
 
+mod node;
+
 use bytes::Bytes;
-use ferrod_node::{
-    Action, ConfChange, ConfChangeKind, Core, Entry, EntryKind, HardState, Input, LogIndex,
-    MemberId, NodeConfig, RecoveredLog, StartingPoint, Term,
-};
 use ferrod_peer::decode;
 use ferrod_proto::peer::Messages;
 use libfuzzer_sys::fuzz_target;
+use node::{LOCAL, PEER};
 use prost::Message;
-
-const LOCAL: MemberId = MemberId(1);
-const PEER: MemberId = MemberId(2);
-const VOTERS: u64 = 3;
 
 fuzz_target!(|input: &[u8]| {
     let Ok(messages) = Messages::decode(Bytes::copy_from_slice(input)) else {
         return;
     };
-    let mut core = member();
-    let mut actions = Vec::new();
-    for message in messages.messages {
-        let Ok(message) = decode(message, PEER, LOCAL) else {
-            return;
-        };
-        core.handle(Input::Peer(message), &mut actions);
-        if !catch_up(&mut core, &mut actions) {
-            return;
-        }
-        core.handle(Input::Tick, &mut actions);
-        catch_up(&mut core, &mut actions);
-    }
+    let messages = messages.messages.into_iter();
+    let messages = messages.map_while(|message| decode(message, PEER, LOCAL).ok());
+    node::receive(&mut node::member(), messages);
 });
-
-/// Creates one of three members. Its log only contains the entries that add them.
-fn member() -> Core {
-    let mut log = RecoveredLog::default();
-    for id in 1..=VOTERS {
-        let change = ConfChange {
-            id: 0,
-            kind: ConfChangeKind::AddVoter,
-            member: MemberId(id),
-            context: Bytes::new(),
-        };
-        let entry = Entry {
-            index: LogIndex(id),
-            term: Term(1),
-            kind: EntryKind::ConfChange,
-            payload: change.encode(),
-        };
-        log.push_entry(entry)
-            .expect("the entries follow each other");
-    }
-    log.push_hard_state(HardState {
-        term: Term(1),
-        vote: MemberId::NONE,
-        commit: LogIndex(VOTERS),
-    });
-    let config = NodeConfig::new(LOCAL, 7, 1);
-    let mut core =
-        Core::new(config, log, &StartingPoint::default()).expect("a new cluster is sound");
-    let mut actions = Vec::new();
-    core.handle(Input::Tick, &mut actions);
-    catch_up(&mut core, &mut actions);
-    core
-}
-
-/// Executes all writes and applies that the core requests. Returns false if the member must stop
-/// because its log and that of a leader contradict each other.
-fn catch_up(core: &mut Core, actions: &mut Vec<Action>) -> bool {
-    while !actions.is_empty() {
-        for action in std::mem::take(actions) {
-            let done = match action {
-                Action::Persist(batch) => Input::Persisted(batch.number),
-                Action::Apply(entries) => match entries.last() {
-                    Some(last) => Input::Applied(last.index),
-                    None => continue,
-                },
-                Action::CheckChange(change) => Input::ChangeChecked {
-                    index: change.index,
-                    accepted: true,
-                },
-                Action::ApplyChange(change) => Input::Applied(change.committed.index),
-                Action::InstallSnapshot(state) => Input::Applied(state.index),
-                Action::Contradicted(_) | Action::LostEntries(_) => return false,
-                _ => continue,
-            };
-            core.handle(done, actions);
-        }
-    }
-    true
-}

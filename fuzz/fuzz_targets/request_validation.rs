@@ -65,7 +65,10 @@ fn decoded<R: Message + Default>(
     }
     let (mut store, mut flusher) = small_store();
     run(&mut store, request);
-    store.publish(EntryId { index: 100, term: 1 });
+    store.publish(EntryId {
+        index: 100,
+        term: 1,
+    });
     flusher.flush().expect("memory does not fail");
 }
 

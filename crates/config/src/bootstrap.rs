@@ -76,12 +76,14 @@ impl InitialMember {
     #[must_use]
     pub fn conf_change(&self) -> ConfChange {
         let peer_urls: Vec<&str> = self.peer_urls.iter().map(MemberUrl::as_str).collect();
-        let context = serde_json::json!({"id": self.id.0, "peerURLs": peer_urls});
+        // In the order of etcd, which may be one of them.
+        let (urls, name) = (serde_json::json!(peer_urls), serde_json::json!(self.name));
+        let context = format!(r#"{{"id":{},"peerURLs":{urls},"name":{name}}}"#, self.id.0);
         ConfChange {
             id: 0,
             kind: ConfChangeKind::AddVoter,
             member: self.id,
-            context: context.to_string().into(),
+            context: context.into(),
         }
     }
 }
@@ -236,7 +238,7 @@ mod tests {
         assert_eq!(cluster.members[0].name, "default");
         assert_eq!(
             cluster.members[0].conf_change().context,
-            r#"{"id":10276657743932975437,"peerURLs":["http://localhost:2380"]}"#
+            r#"{"id":10276657743932975437,"peerURLs":["http://localhost:2380"],"name":"default"}"#
         );
     }
 

@@ -69,6 +69,9 @@ pub struct Config {
     pub downgrade_check_time: Option<Duration>,
     /// The highest level to which this member lets the cluster be raised; `None` means no limit.
     pub cluster_level_max: Option<u32>,
+    /// The highest version to which this member raises the cluster, such as `3.6`; `None` means its
+    /// own.
+    pub cluster_version_max: Option<String>,
     /// Whether values are compressed in the database and in snapshots, once the level allows it.
     pub backend_compression: bool,
     /// Bytes of rows between two checkpoints of the key index; `None` means that there are none.

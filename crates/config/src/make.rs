@@ -155,6 +155,8 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
         cluster_level_max: u32::try_from(options.max_cluster_level)
             .ok()
             .filter(|level| *level > 0),
+        cluster_version_max: Some(options.max_cluster_version.clone())
+            .filter(|version| !version.is_empty()),
         index_checkpoint_bytes: Some(options.index_checkpoint_bytes).filter(|bytes| *bytes > 0),
         backend_compression: options.backend_compression,
         auto_defrag_delay: options

@@ -35,6 +35,12 @@ pub(crate) fn check(settings: &mut FlagSettings) -> Result<(), StartError> {
             options.max_learners
         ));
     }
+    if !["", "3.6", "3.7"].contains(&options.max_cluster_version.as_str()) {
+        return refuse(format!(
+            "--max-cluster-version must be 3.6 or 3.7 (set to {:?})",
+            options.max_cluster_version
+        ));
+    }
     if options.discovery_fallback == "proxy" {
         return refuse(
             "v2 proxy is deprecated, and --discovery-fallback can't be configured as \"proxy\"",

@@ -26,6 +26,10 @@ pub const BOOTS: &str = "boots";
 pub const DEATHS: &str = "deaths";
 /// In `member`: the latest starts of the other members.
 pub const MET: &str = "met";
+/// In `member`: the other members that run etcd.
+pub const ETCD_PEERS: &str = "etcd-peers";
+/// In `member`: the database of an etcd, while it is received as a snapshot.
+pub const ETCD_SNAPSHOT: &str = "etcd-snapshot.tmp";
 /// In `member`: what the log began with.
 pub const ORIGIN: &str = "origin";
 /// In `member`: exists while the member recovers from its peers.

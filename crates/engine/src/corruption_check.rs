@@ -17,8 +17,11 @@
 //! Hashes cover only keys, and take long. So a starting member first compares a summary of its whole
 //! state (`summaries.rs`).
 //!
+//! While a member runs etcd, each ferrod compares by itself instead (`beside_etcd.rs`).
+//!
 //! Source: etcd's corruption checks, and fault D-23.
 
+mod beside_etcd;
 mod comparison;
 mod digests;
 mod hashes;
@@ -30,8 +33,12 @@ mod summaries;
 mod summary_verdict;
 mod verdict;
 
+pub use beside_etcd::compare_beside_etcd;
 pub use comparison::{check_before_serving, compare, request_comparison};
-pub use hashing::{start as start_hashing, start_while_small as start_hashing_while_small};
+pub use hashing::{
+    start as start_hashing, start_while_needed as start_hashing_while_needed,
+    start_while_small as start_hashing_while_small,
+};
 pub use summaries::SummaryComparison;
 
 use std::collections::BTreeSet;
@@ -58,6 +65,8 @@ pub struct CorruptionChecker {
     origin: Origin,
     /// Whether a majority had the same summary as this member, at any time since its start.
     agrees_with_majority: AtomicBool,
+    /// Whether its newest state was compared with that of an etcd, at any time since its start.
+    has_compared_with_etcd: AtomicBool,
     /// The members that may have data which this one lacks, even if they do not answer any more.
     ahead: Mutex<BTreeSet<u64>>,
     /// Receives the results of proposals; no runtime waits for them.
@@ -79,6 +88,7 @@ impl CorruptionChecker {
             summaries,
             origin,
             agrees_with_majority: AtomicBool::new(false),
+            has_compared_with_etcd: AtomicBool::new(false),
             ahead: Mutex::new(ahead),
             completions: Arc::default(),
         }

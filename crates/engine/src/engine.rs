@@ -6,6 +6,7 @@ mod lease_ids;
 mod leases;
 mod membership;
 mod observer;
+mod programs;
 mod proposals;
 mod quota;
 mod recovering_peers;

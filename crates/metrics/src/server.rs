@@ -21,6 +21,8 @@ pub struct ServerMetrics {
     pub recovering: IntGauge,
     /// The level that the cluster has committed.
     pub cluster_level: IntGauge,
+    /// When each other member was last found to have the same hash. Label: its id.
+    pub peer_last_equal_timestamp_seconds: IntGaugeVec,
     /// The highest level that this program supports.
     pub supported_level: IntGauge,
     /// How many times certificates, keys, CAs or revocation lists had changed and could not be
@@ -96,6 +98,11 @@ impl ServerMetrics {
                 "1 while this member recovers from its peers, because its data were damaged.",
             ),
             cluster_level: r.gauge("ferrod_server_cluster_level", "The level that the cluster has committed."),
+            peer_last_equal_timestamp_seconds: r.gauges(
+                "ferrod_server_peer_last_equal_timestamp_seconds",
+                "When this member last found that another one has the same hash.",
+                &["Remote"],
+            ),
             supported_level: r.gauge("ferrod_server_supported_level", "The highest cluster level that this program supports."),
             tls_reload_failures: r.gauge(
                 "ferrod_server_tls_reload_failures",

@@ -5,12 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
+use ferrod_config::MemberUrl;
 use ferrod_node::{MemberId, PeerBody, PeerMessage, Refusal};
 use ferrod_store::{ClusterLevel, Members};
 use parking_lot::{Mutex, RwLock};
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, mpsc, watch};
 
 use super::inbox::Inbox;
+use super::kinds::PeerKinds;
 use super::lane::Lane;
 use super::reverse_calls::{PendingSnapshot, ReverseCalls};
 use super::route::Route;
@@ -27,6 +30,7 @@ pub struct PeerDirectory {
     changed: Notify,
     /// The level above which this member does not let the cluster rise.
     level_max: Option<ClusterLevel>,
+    kinds: PeerKinds,
 }
 
 /// Another member.
@@ -37,6 +41,12 @@ pub struct Peer {
     routes: [Route; 2],
     /// Sends requests to a peer that can only be reached over its own connection.
     reverse_calls: Mutex<Option<Arc<ReverseCalls>>>,
+    /// Takes the frames for the stream of each lane that the peer reads, if it runs etcd.
+    etcd_streams: [Mutex<Option<mpsc::Sender<Bytes>>>; 2],
+    /// Held while a message is read that the peer has posted.
+    pub(crate) posting: tokio::sync::Mutex<()>,
+    /// The last reason for which it was refused before it had a link.
+    complaint: Mutex<String>,
     /// Signals that a connection attempt is likely to succeed now.
     retries: [Notify; 2],
     /// Whether entries were dropped since the last report.
@@ -91,6 +101,25 @@ impl PeerDirectory {
         PeerDirectory {
             level_max,
             ..PeerDirectory::default()
+        }
+    }
+
+    /// Begins with what is known about the programs of the members.
+    #[must_use]
+    pub fn with_kinds(self, kinds: PeerKinds) -> PeerDirectory {
+        PeerDirectory { kinds, ..self }
+    }
+
+    /// The programs of the members.
+    pub fn kinds(&self) -> &PeerKinds {
+        &self.kinds
+    }
+
+    /// As [`Peer::offered_level`]. An etcd needs its level, and gets no connection below it.
+    pub fn offer_of(&self, peer: &Peer) -> Option<ClusterLevel> {
+        match self.kinds.is_etcd(peer.id) {
+            true => Some(ClusterLevel::ETCD_PEERS),
+            false => peer.offered_level(),
         }
     }
 
@@ -180,6 +209,7 @@ impl PeerDirectory {
         if let Some(peer) = self.peers.write().remove(&id) {
             peer.leave();
         }
+        self.kinds.forget(id);
     }
 }
 
@@ -198,6 +228,9 @@ impl Peer {
             urls: Mutex::new(Urls { list, next: 0 }),
             routes: Lane::ALL.map(|lane| Route::new(lane.bytes_max())),
             reverse_calls: Mutex::default(),
+            etcd_streams: Default::default(),
+            posting: tokio::sync::Mutex::default(),
+            complaint: Mutex::default(),
             retries: [Notify::new(), Notify::new()],
             lost: AtomicBool::new(false),
             lost_count: AtomicU64::new(0),
@@ -245,6 +278,37 @@ impl Peer {
         let url = urls.list.get(urls.next % urls.list.len().max(1)).cloned();
         urls.next = urls.next.wrapping_add(1);
         url
+    }
+
+    /// As [`Peer::next_url`], parsed.
+    ///
+    /// # Errors
+    /// The reason, for the log.
+    pub(crate) fn next_member_url(&self) -> Result<MemberUrl, String> {
+        let url = self.next_url().ok_or("no URL is known")?;
+        MemberUrl::parse(&url).map_err(|error| error.to_string())
+    }
+
+    /// Takes the frames for the stream of a lane, while the peer runs etcd and reads it.
+    pub(crate) fn etcd_stream(&self, lane: Lane) -> Option<mpsc::Sender<Bytes>> {
+        let stream = self.etcd_streams[lane as usize].lock();
+        stream.clone().filter(|stream| !stream.is_closed())
+    }
+
+    /// Ends the stream that the peer has read so far.
+    pub(crate) fn set_etcd_stream(&self, lane: Lane, stream: mpsc::Sender<Bytes>) {
+        *self.etcd_streams[lane as usize].lock() = Some(stream);
+    }
+
+    /// Whether this reason to refuse the peer is another than the last one, and so worth logging.
+    pub(crate) fn is_new_complaint(&self, reason: &str) -> bool {
+        std::mem::replace(&mut *self.complaint.lock(), reason.to_owned()) != reason
+    }
+
+    /// Counts messages that have left the outbox, and could not be sent.
+    pub(crate) fn note_lost(&self, count: u64) {
+        self.lost_count.fetch_add(count, Ordering::Relaxed);
+        self.lost.store(true, Ordering::Relaxed);
     }
 
     /// Returns whether the URLs have changed.

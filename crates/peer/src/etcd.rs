@@ -1,91 +1,56 @@
-//! Detects members of etcd, which cannot form a cluster with ferrod, and tells them so.
+//! The protocol of etcd's members, which is used with each peer that runs etcd.
 //!
-//! Members of etcd send requests below `/raft`, and name their version in every answer. ferrod
-//! answers such requests like an etcd with an incompatible version, which the caller logs. The
-//! server header distinguishes ferrod from etcd.
+//! It is HTTP/1.1 on the peer URLs. Each member requests two endless responses from each other one,
+//! and reads that one's raft messages from them (`link.rs`, `serve.rs`, `frames.rs`). A message for
+//! a member without such a stream is posted. Snapshots, renewals of leases, promotions and hashes
+//! are requests of their own (`requests.rs`, and `snapshot.rs` of this crate).
+//!
+//! A member may return with another program, so each connection decides anew (`meeting.rs`). ferrod
+//! names itself in a header of its requests and responses.
+//!
+//! Start reading in `link.rs`.
 
-use std::sync::Arc;
+mod client;
+mod frames;
+mod hash_page;
+mod headers;
+mod link;
+mod meeting;
+mod message;
+mod requests;
+mod serve;
+
 use std::time::Duration;
 
 use ferrod_config::MemberUrl;
-use ferrod_config::version::ETCD_VERSION;
-use ferrod_http::reply::{self, Reply};
-use http::header::SERVER;
-use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 
-use super::context::PeerContext;
-use super::directory::Peer;
 use super::encryption::PeerDialer;
+pub use frames::{EtcdStream, FrameDecoder};
+pub(crate) use hash_page::hash_page;
+pub(crate) use headers::{from_member, named};
+pub(crate) use link::{detect, run as run_link};
+pub use message::EtcdMessageError;
+pub(crate) use message::{decode_snapshot, encode_snapshot};
+pub(crate) use requests::EtcdRequests;
+pub(crate) use serve::{post, stream};
 
 /// A request that is harmless for etcd, because no member has this id.
 const STREAM_OF_NO_MEMBER: &str = "/raft/stream/message/0";
-/// The text that etcd expects for an incompatible version.
-const INCOMPATIBLE: &str = "incompatible version\n";
-const VERSION: HeaderName = HeaderName::from_static("x-server-version");
-const OWN_NAME: HeaderValue = HeaderValue::from_static("ferrod");
 
-/// The error for peers that are members of etcd.
+/// The error of the releases that could not be in a cluster with members of etcd.
 pub const SPEAKS_ETCD: &str = "the peers speak etcd's protocol, and ferrod cannot be a member of a cluster of etcd; to \
     migrate, start a new cluster of ferrod alone and copy the keys into it, as `etcdctl make-mirror` does";
 
 impl PeerDialer {
     /// Whether etcd answers at `url` within `timeout`.
     pub async fn is_etcd(&self, url: &MemberUrl, timeout: Duration) -> bool {
+        self.etcd_version(url, timeout).await.is_some()
+    }
+
+    /// The version of the etcd that answers at `url` within `timeout`, if one does.
+    pub async fn etcd_version(&self, url: &MemberUrl, timeout: Duration) -> Option<String> {
         let requesting = self.get(url, STREAM_OF_NO_MEMBER);
-        let answer = tokio::time::timeout(timeout, requesting).await;
-        matches!(answer, Ok(Ok(answer)) if is_answer_of_etcd(answer.headers()))
-    }
-}
-
-/// Returns whether a response with these headers to [`STREAM_OF_NO_MEMBER`] comes from etcd.
-fn is_answer_of_etcd(headers: &HeaderMap) -> bool {
-    headers.contains_key(VERSION) && headers.get(SERVER) != Some(&OWN_NAME)
-}
-
-/// Refuses a request of a member of etcd. With status 404 it would try again forever without
-/// logging anything.
-pub(crate) fn refuse() -> Reply {
-    let mut answer = reply::text(StatusCode::PRECONDITION_FAILED, INCOMPATIBLE);
-    let headers = answer.headers_mut();
-    headers.insert(SERVER, OWN_NAME);
-    headers.insert(VERSION, HeaderValue::from_static(ETCD_VERSION));
-    answer
-}
-
-/// Logs an error if etcd listens at a URL of a peer. A new cluster cannot start with it, so a new
-/// member stops.
-pub(crate) async fn detect(context: Arc<PeerContext>, peer: Arc<Peer>) {
-    for url in peer.urls() {
-        let Ok(url) = MemberUrl::parse(&url) else {
-            continue;
-        };
-        if !context.dialer.is_etcd(&url, context.timeouts.dial).await {
-            continue;
-        }
-        tracing::error!(
-            "remote-peer-id" = %peer.id(),
-            %url,
-            error = SPEAKS_ETCD,
-            "request sent was not understood by remote peer"
-        );
-        if context.newcomer.is_newcomer() {
-            let text = format!("{url}: {SPEAKS_ETCD}");
-            context.fatal.send_replace(Some(text));
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ferrod_is_not_mistaken_for_etcd() {
-        let own = refuse();
-        assert!(!is_answer_of_etcd(own.headers()));
-        assert!(!is_answer_of_etcd(reply::not_found().headers()));
-        let mut headers = HeaderMap::new();
-        headers.insert(VERSION, HeaderValue::from_static("3.5.1"));
-        assert!(is_answer_of_etcd(&headers));
+        let answer = tokio::time::timeout(timeout, requesting).await.ok()?.ok()?;
+        headers::version_of_etcd(answer.headers()).map(str::to_owned)
     }
 }

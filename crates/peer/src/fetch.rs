@@ -10,12 +10,15 @@ use ferrod_http::listener::connect_unix;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use http::{HeaderMap, Request, Response, StatusCode, header};
-use http_body_util::{BodyExt, Empty, Limited};
+use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
+use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
 use tokio::net::{TcpSocket, TcpStream, lookup_host};
+use tonic::body::Body;
 
 use super::encryption::PeerDialer;
+use super::received::{CountingStream, ReceivedBytes};
 
 /// Limit of the size of a page.
 const PAGE_BYTES_MAX: usize = 4 << 20;
@@ -89,6 +92,31 @@ impl PeerDialer {
         Err(failed)
     }
 
+    /// Opens a connection for requests of HTTP/1.1. It ends when the result and the body of the last
+    /// response are dropped.
+    ///
+    /// # Errors
+    /// If the connection fails.
+    pub(crate) fn connect_http1<'a>(
+        &'a self,
+        url: &'a MemberUrl,
+    ) -> BoxFuture<'a, io::Result<SendRequest<Body>>> {
+        Box::pin(async move {
+            let stream = self.connect(url).await?;
+            // A unix socket has no such option.
+            stream.set_nodelay(true).ok();
+            let stream = self.encrypt(url, ALPN_HTTP1, stream).await?;
+            let stream =
+                CountingStream::new(stream, ReceivedBytes::default(), self.write_timeout());
+            let (sender, connection) = http1::handshake(TokioIo::new(stream))
+                .await
+                .map_err(io::Error::other)?;
+            // The sender reports its errors.
+            tokio::spawn(connection.boxed());
+            Ok(sender)
+        })
+    }
+
     /// Requests `path` at `url`, within `timeout`.
     ///
     /// # Errors
@@ -136,22 +164,11 @@ impl PeerDialer {
             reason,
         };
         let responding = async move {
-            let connecting = async {
-                self.encrypt(url, ALPN_HTTP1, self.connect(url).await?)
-                    .await
-            };
-            let stream = connecting
-                .await
-                .map_err(|source| FetchError::Connect(url.clone(), source))?;
-            let connecting = hyper::client::conn::http1::handshake(TokioIo::new(stream));
-            let (mut sender, connection) = connecting
-                .await
-                .map_err(|error| failed(error.to_string()))?;
-            // The task ends with the sender, which also reports its errors.
-            tokio::spawn(connection.boxed());
+            let sender = self.connect_http1(url).await;
+            let mut sender = sender.map_err(|source| FetchError::Connect(url.clone(), source))?;
             let request = Request::get(path)
                 .header(header::HOST, host(url))
-                .body(Empty::<Bytes>::new())
+                .body(Body::empty())
                 .map_err(|error| failed(error.to_string()))?;
             let response = sender.send_request(request).await;
             response.map_err(|error| failed(ferrod_tls::describe_chain(&error)))

@@ -50,12 +50,17 @@ impl Inbox {
     /// # Errors
     /// If the envelope must not be decoded.
     pub(crate) async fn admit(&self, envelope: &Bytes) -> Result<InboxPermit, EnvelopeError> {
-        let cost = envelope.len() + ITEM_BYTES * items(envelope)?;
+        Ok(self.reserve(envelope.len(), items(envelope)?).await)
+    }
+
+    /// Waits until there is enough memory for these payloads, of so many messages and entries.
+    pub(crate) async fn reserve(&self, bytes: usize, items: usize) -> InboxPermit {
+        let cost = bytes + ITEM_BYTES * items;
         let cost = u32::try_from(cost.min(self.bytes_max)).unwrap_or(u32::MAX);
         let permit = self.permits.clone().acquire_many_owned(cost).await;
-        Ok(InboxPermit {
+        InboxPermit {
             _permit: permit.expect("the semaphore is never closed"),
-        })
+        }
     }
 }
 
@@ -89,6 +94,12 @@ fn items(messages: &[u8]) -> Result<usize, EnvelopeError> {
         }
     }
     Ok(count)
+}
+
+/// Counts the fields with this number in an encoded message; `None` if it is malformed.
+pub(crate) fn count_fields(message: &[u8], number: u64) -> Option<usize> {
+    let mut fields = Fields(message).of(number);
+    fields.try_fold(0, |count, field| field.ok().map(|_| count + 1))
 }
 
 /// The fields of an encoded message: the number of each, and the content if it is length-delimited.

@@ -16,6 +16,8 @@
 //! Requests that only the leader can answer are separate calls (`requests.rs`). `waiting.rs`
 //! answers for a member without a log.
 //!
+//! With a member that runs etcd, all of this goes by etcd's protocol instead (`etcd.rs`).
+//!
 //! With `https` URLs, both directions use TLS (`encryption.rs`).
 //!
 //! Start reading in `thread.rs`. `link.rs` has the outgoing connections, `service.rs` the incoming
@@ -44,6 +46,7 @@ mod heartbeats;
 mod inbox;
 mod incarnation;
 mod intake;
+mod kinds;
 mod lane;
 mod levels;
 mod link;
@@ -74,11 +77,14 @@ pub use context::{ENVELOPE_BYTES, PeerContext, Timeouts};
 pub use directory::{Peer, PeerDirectory};
 pub use encryption::{PeerDialer, PeerHandshakes};
 pub use etcd::SPEAKS_ETCD;
+#[doc(hidden)]
+pub use etcd::{EtcdMessageError, EtcdStream, FrameDecoder};
 pub use ferrod_env::background;
 pub use ferrod_recovery::{Origin, RestoredData};
 pub use ferrod_requests::{RequestError, RequestTimeouts, flush_applied};
 pub use heartbeats::Heartbeats;
 pub use incarnation::{LocalIncarnation, PeerIncarnations};
+pub use kinds::PeerKinds;
 pub use newcomer::{Newcomer, has_lived};
 pub use received_requests::{RECEIVED_REQUESTS_MAX, ReceivedRequest, ReceivedRequests};
 pub use requests::LeaderClient;

@@ -85,9 +85,19 @@ impl PeerLink {
         let mut backoff = Backoff::new(seed);
         let mut failed = FailedDials::default();
         loop {
+            let (context, peer) = (self.context.clone(), self.peer.clone());
+            let kinds = context.directory.kinds();
+            if kinds.is_etcd(peer.id) {
+                etcd::run_link(&context, &peer, self.lane).await;
+                (backoff, failed) = (Backoff::new(seed), FailedDials::default());
+            }
             let mut welcomed = false;
-            let ended = self.connect(&mut welcomed).await;
+            let ended = tokio::select! {
+                ended = self.connect(&mut welcomed) => Some(ended),
+                () = kinds.until(peer.id, true) => None,
+            };
             self.peer.route(self.lane).own_closed();
+            let Some(ended) = ended else { continue };
             if welcomed {
                 backoff.reset();
                 failed = FailedDials::default();
@@ -114,9 +124,12 @@ impl PeerLink {
                 }
                 error => {
                     let is_new = self.log_error(&ferrod_logging::error_chain(&error));
-                    if is_new && matches!(error, LinkError::Status(_)) {
-                        let (context, peer) = (self.context.clone(), self.peer.clone());
-                        tokio::spawn(etcd::detect(context, peer).boxed());
+                    let may_be_etcd = is_new || kinds.of(peer.id).is_none();
+                    if may_be_etcd
+                        && self.lane == Lane::Urgent
+                        && matches!(error, LinkError::Status(_))
+                    {
+                        tokio::spawn(etcd::detect(context.clone(), peer.clone()).boxed());
                     }
                     backoff.next()
                 }
@@ -124,6 +137,7 @@ impl PeerLink {
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
                 () = self.peer.retry_requested(self.lane) => {}
+                () = kinds.until(peer.id, true) => {}
             }
         }
     }
@@ -147,6 +161,7 @@ impl PeerLink {
             Err(error) => return error,
         };
         *welcomed = true;
+        self.context.meet_ferrod(&self.peer);
         self.context.newcomer.accepted_by(self.peer.id);
         self.last_error.clear();
         let connected = self.context.count_connection(&self.peer);

@@ -74,6 +74,14 @@ impl Newcomer {
         }
     }
 
+    /// Whether this member is new, and another one has not accepted that yet.
+    pub(crate) fn awaits(&self, peer: MemberId) -> bool {
+        let accepted = self.accepted.lock();
+        accepted
+            .as_ref()
+            .is_some_and(|accepted| !accepted.contains(&peer))
+    }
+
     /// Number of members that have accepted the announcement.
     pub fn accepted_count(&self) -> usize {
         self.accepted.lock().as_ref().map_or(0, BTreeSet::len)

@@ -30,7 +30,7 @@ use ferrod_requests::RequestError;
 
 const PROTOBUF: HeaderValue = HeaderValue::from_static("application/protobuf");
 const PROMOTE: &str = "/members/promote/";
-/// Limit of the size of a request about a lease.
+/// Limit of the size of a request about a lease or a hash.
 const BODY_BYTES_MAX: usize = 64 << 10;
 
 /// Answers a request.
@@ -53,8 +53,12 @@ where
         "/members" => with_cluster(context, members(&context.cluster.load())),
         "/downgrade/enabled" => with_cluster(context, downgrade_enabled(context).await),
         "/raft/probing" => probing(context),
-        "/raft" | "/raft/snapshot" => etcd::refuse(),
-        _ if path.starts_with("/raft/stream/") => etcd::refuse(),
+        "/members/hashkv" if !is_get => reply::only_get(),
+        "/members/hashkv" => {
+            let headers = request.headers().clone();
+            let hash = async |body| etcd::hash_page(context, &headers, body).await;
+            with_cluster(context, with_body(request, hash).await)
+        }
         "/leases" | "/leases/internal" if !is_post => {
             text(StatusCode::METHOD_NOT_ALLOWED, "Method not allowed")
         }

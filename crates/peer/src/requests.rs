@@ -6,11 +6,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrod_config::MemberUrl;
 use ferrod_config::ids::ClusterId;
 use ferrod_node::MemberId;
 use ferrod_proto::peer::peer_client::PeerClient;
 use ferrod_proto::peer::{
-    NumberedRequest, NumberedResponse, PeerRequest, PeerResponse, numbered_response, peer_request,
+    NumberedRequest, NumberedResponse, PeerRequest, PeerResponse, PromoteRequest,
+    numbered_response, peer_request,
 };
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -21,9 +23,12 @@ use tonic::transport::Channel;
 use super::context::PeerContext;
 use super::directory::PeerDirectory;
 use super::encryption::PeerDialer;
+use super::etcd::EtcdRequests;
 use super::received::ReceivedBytes;
 use super::received_requests::ReceivedRequest;
-use ferrod_requests::{Peers, PendingResponse, RequestError, RequestTimeouts, refused};
+use ferrod_requests::{
+    PeerKind, Peers, PendingResponse, PendingRoles, RequestError, RequestTimeouts, refused,
+};
 
 /// Limit of the size of a response. The longest ones have the names of all keys of a lease.
 const RESPONSE_BYTES_MAX: usize = 1 << 30;
@@ -161,6 +166,7 @@ pub struct LeaderClient {
     /// Timeout for connecting and for the response.
     timeout: Duration,
     client: Mutex<Option<(MemberId, PeerClient<Channel>)>>,
+    etcd: EtcdRequests,
 }
 
 impl LeaderClient {
@@ -172,6 +178,7 @@ impl LeaderClient {
         timeout: Duration,
     ) -> LeaderClient {
         LeaderClient {
+            etcd: EtcdRequests::new(cluster, dialer.clone()),
             cluster,
             directory,
             dialer,
@@ -194,6 +201,9 @@ impl LeaderClient {
         leader: MemberId,
         content: peer_request::Content,
     ) -> Result<PeerResponse, RequestError> {
+        if self.directory.kinds().is_etcd(leader) {
+            return self.call_etcd(leader, content, self.timeout).await;
+        }
         if let Some(response) = self.call_in_reverse(leader, &content, self.timeout).await {
             return Ok(response?);
         }
@@ -224,6 +234,9 @@ impl LeaderClient {
         content: peer_request::Content,
         timeouts: RequestTimeouts,
     ) -> Result<PeerResponse, RequestError> {
+        if self.directory.kinds().is_etcd(to) {
+            return self.call_etcd(to, content, timeouts.response).await;
+        }
         match self.call_in_reverse(to, &content, timeouts.response).await {
             Some(response) => Ok(response?),
             None => {
@@ -233,6 +246,21 @@ impl LeaderClient {
                     .await
             }
         }
+    }
+
+    fn call_etcd(
+        &self,
+        to: MemberId,
+        content: peer_request::Content,
+        timeout: Duration,
+    ) -> PendingResponse<'_> {
+        Box::pin(async move { within(timeout, self.etcd.call(&self.url_of(to)?, content)).await })
+    }
+
+    fn url_of(&self, member: MemberId) -> Result<MemberUrl, Status> {
+        let peer = self.directory.get(member);
+        let peer = peer.ok_or_else(|| Status::unavailable("the member is not known"))?;
+        peer.next_member_url().map_err(Status::unavailable)
     }
 
     /// Sends a request over a connection that the member has opened. Returns `None` if this member
@@ -277,13 +305,52 @@ impl LeaderClient {
     }
 }
 
+async fn within<T>(
+    timeout: Duration,
+    request: impl Future<Output = Result<T, RequestError>>,
+) -> Result<T, RequestError> {
+    let response = tokio::time::timeout(timeout, request).await;
+    response.unwrap_or_else(|_| Err(Status::unavailable("the member does not answer").into()))
+}
+
 impl Peers for LeaderClient {
+    fn kind(&self, member: MemberId) -> Option<PeerKind> {
+        self.directory.kinds().of(member)
+    }
+
+    fn etcd_version(&self, member: MemberId) -> Option<String> {
+        self.directory.kinds().etcd_version(member)
+    }
+
+    fn roles_at_etcd(&self, member: MemberId) -> PendingRoles<'_> {
+        Box::pin(async move { within(self.timeout, self.etcd.roles(&self.url_of(member)?)).await })
+    }
+
     fn active_since(&self, member: MemberId) -> Option<Duration> {
         self.directory.get(member)?.active_since()
     }
 
     fn call(&self, to: MemberId, content: peer_request::Content) -> PendingResponse<'_> {
         Box::pin(LeaderClient::call(self, to, content))
+    }
+
+    fn promote<'p>(
+        &'p self,
+        leader: MemberId,
+        learner: MemberId,
+        token: Option<&'p str>,
+    ) -> PendingResponse<'p> {
+        if !self.directory.kinds().is_etcd(leader) {
+            let request = PromoteRequest { member: learner.0 };
+            return Peers::call(self, leader, peer_request::Content::Promote(request));
+        }
+        Box::pin(async move {
+            within(
+                self.timeout,
+                self.etcd.promote(&self.url_of(leader)?, learner.0, token),
+            )
+            .await
+        })
     }
 
     fn call_member<'a>(

@@ -107,6 +107,7 @@ impl InboundStream {
         if let Err(refusal) = self.context.check_caller(&hello).await {
             return self.refuse(&hello, refusal).await;
         }
+        self.context.meet_ferrod(&peer);
         let welcome = reply::Content::Welcome(Welcome {
             version: ETCD_VERSION.to_owned(),
             protocol: PROTOCOL,

@@ -5,18 +5,23 @@
 //! snapshot is on disk. If the connection breaks, the transfer continues at the same position: the
 //! sender keeps its export, and the receiver keeps the received part.
 //!
+//! To and from an etcd, a snapshot has etcd's form (`to_etcd.rs`, `from_etcd.rs`).
+//!
 //! Start reading in `scheduler.rs` for the leader, and in `receive.rs` for the receiver.
 
+mod from_etcd;
 mod newest;
 mod rate_limiter;
 mod receive;
 mod reverse;
 mod scheduler;
 mod send;
+mod to_etcd;
 
 use ferrod_node::{MemberId, PeerMessage, SnapshotMeta};
 use tokio::sync::mpsc;
 
+pub(crate) use from_etcd::receive as receive_from_etcd;
 pub use newest::NewestState;
 pub(crate) use receive::{SnapshotReplies, receive};
 pub(crate) use reverse::{fetch, give};

@@ -1,7 +1,9 @@
 //! The storage for snapshots, and the state of those that are received.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use ferrod_datadir::layout;
 use ferrod_mvcc::Views;
 use ferrod_mvcc::backend::Backend;
 use ferrod_snapshot::Receiver;
@@ -18,7 +20,20 @@ pub struct SnapshotStorage {
     pub(crate) chunk_bytes_max: usize,
     /// The permit to send the newest state to a member that asks for it.
     pub(crate) newest_permit: Arc<Semaphore>,
+    /// The permit to hash the store for an etcd.
+    pub(crate) hash_permit: Arc<Semaphore>,
+    pub(crate) etcd_file: Option<EtcdSnapshotFile>,
 }
+
+/// The file into which a snapshot from an etcd is received.
+#[derive(Clone)]
+pub(crate) struct EtcdSnapshotFile {
+    pub(crate) path: PathBuf,
+    pub(crate) bytes_max: u64,
+}
+
+/// etcd's file has free pages, and grows in steps of up to this size.
+const ETCD_GROWTH_BYTES: u64 = 1 << 30;
 
 /// Lower limit of the size of a chunk, because the limit of requests may have been higher when a
 /// row was written.
@@ -42,6 +57,27 @@ impl SnapshotStorage {
             incoming: IncomingSnapshots::default(),
             chunk_bytes_max: chunk_bytes_max(request_bytes_max),
             newest_permit: Arc::new(Semaphore::new(1)),
+            hash_permit: Arc::new(Semaphore::new(1)),
+            etcd_file: None,
+        }
+    }
+
+    /// Lets the member in this directory receive snapshots from etcd, of a size that fits its quota.
+    /// Removes the part of one that an earlier run has left.
+    #[must_use]
+    pub fn with_etcd_snapshots(
+        self,
+        member_dir: &Path,
+        quota_bytes: Option<u64>,
+    ) -> SnapshotStorage {
+        let path = member_dir.join(layout::ETCD_SNAPSHOT);
+        let _usually_missing = std::fs::remove_file(&path);
+        let bytes_max = quota_bytes.map_or(u64::MAX, |quota| {
+            quota.saturating_mul(2).saturating_add(ETCD_GROWTH_BYTES)
+        });
+        SnapshotStorage {
+            etcd_file: Some(EtcdSnapshotFile { path, bytes_max }),
+            ..self
         }
     }
 }
@@ -88,6 +124,10 @@ pub(crate) enum Announced {
     Complete(u64),
 }
 
+fn busy() -> Status {
+    Status::resource_exhausted("another snapshot is being received")
+}
+
 impl IncomingSnapshots {
     /// Forgets the last complete snapshot, because it is deleted and may be sent again.
     pub(crate) fn forget(&self) {
@@ -108,11 +148,7 @@ impl IncomingSnapshots {
             return Ok(Announced::Complete(bytes));
         }
         let receiver = match std::mem::replace(&mut inner.slot, ReceiveSlot::Busy) {
-            ReceiveSlot::Busy => {
-                return Err(Status::resource_exhausted(
-                    "another snapshot is being received",
-                ));
-            }
+            ReceiveSlot::Busy => return Err(busy()),
             ReceiveSlot::Parked {
                 id: parked,
                 receiver,
@@ -126,6 +162,18 @@ impl IncomingSnapshots {
             ReceiveSlot::Free => Box::new(new()),
         };
         Ok(Announced::Receive(receiver))
+    }
+
+    /// Begins to receive a snapshot that arrives in one piece. Returns the last complete one.
+    ///
+    /// # Errors
+    /// If another snapshot is being received.
+    pub(crate) fn begin_whole(&self) -> Result<Option<SnapshotId>, Status> {
+        let mut inner = self.inner.lock();
+        match std::mem::replace(&mut inner.slot, ReceiveSlot::Busy) {
+            ReceiveSlot::Busy => Err(busy()),
+            ReceiveSlot::Free | ReceiveSlot::Parked { .. } => Ok(inner.complete.map(|(id, _)| id)),
+        }
     }
 
     /// Ends the reception of a snapshot, which may be complete.

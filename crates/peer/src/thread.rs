@@ -15,7 +15,8 @@ use ferrod_http::{is_grpc, tolerate_resets};
 use ferrod_node::MemberId;
 use ferrod_proto::peer::peer_server::{Peer, PeerServer};
 use futures_util::FutureExt as _;
-use http::{Request, Response};
+use http::header::CONNECTION;
+use http::{HeaderValue, Request, Response};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -31,10 +32,10 @@ use super::directory::{self, DirectoryChanges};
 use super::encryption::{self, PeerHandshakes, PeerStream};
 use super::lane::Lane;
 use super::link::PeerLink;
-use super::pages;
 use super::received::{CountingStream, ReceivedBytes};
 use super::service::PeerService;
-use super::snapshot::{SchedulerCommand, SnapshotScheduler};
+use super::snapshot::{self, SchedulerCommand, SnapshotScheduler};
+use super::{etcd, pages};
 
 /// With the usual 16 KiB, each such part of entries or of a snapshot would be a system call.
 const FRAME_BYTES_MAX: u32 = 256 << 10;
@@ -226,15 +227,17 @@ async fn accept_all(
         Err(error) => return stop_member(&context, &error),
     };
     let (limit, mut warned) = (ConnectionLimit::new(CONNECTIONS_MAX), None);
+    let open = Arc::new(());
     loop {
         let permit = limit.acquire(&mut warned).await;
         match accept(&listener).await {
             Ok((stream, remote)) => {
-                let (context, handshakes) = (context.clone(), handshakes.clone());
+                let (context, handshakes, open) =
+                    (context.clone(), handshakes.clone(), open.clone());
                 let task = async move {
                     let accepted = encryption::accept(handshakes.as_deref(), stream, remote).await;
                     if let Some(stream) = accepted {
-                        serve(context, stream, remote).await;
+                        serve(context, stream, remote, open).await;
                     }
                     drop(permit);
                 };
@@ -269,7 +272,7 @@ pub(crate) async fn accept(listener: &Acceptor) -> io::Result<(TcpStream, Socket
     }
 }
 
-async fn serve(context: Arc<PeerContext>, stream: PeerStream, remote: SocketAddr) {
+async fn serve(context: Arc<PeerContext>, stream: PeerStream, remote: SocketAddr, open: Arc<()>) {
     let received = ReceivedBytes::default();
     let stream = CountingStream::new(stream, received.clone(), context.timeouts.write_timeout);
     let service = PeerService {
@@ -279,12 +282,39 @@ async fn serve(context: Arc<PeerContext>, stream: PeerStream, remote: SocketAddr
     };
     let calls = PeerServer::new(service).max_decoding_message_size(context.envelope_bytes_max);
     let page = move |request| {
-        let context = context.clone();
-        async move { pages::answer(&context, request).await }
+        let (context, open) = (context.clone(), open.clone());
+        async move { answer_http(&context, request, &open).await }
     };
     if let Err(error) = serve_connection(stream, answer_by(calls, page)).await {
         tracing::debug!("remote-addr" = %remote, %error, "rejected connection on peer endpoint");
     }
+}
+
+/// Answers a request that is no gRPC call. `open` has a reference for each connection.
+async fn answer_http(
+    context: &Arc<PeerContext>,
+    request: Request<Incoming>,
+    open: &Arc<()>,
+) -> Response<Body> {
+    let whole = |reply: Reply| reply.map(Body::new);
+    let of_etcd = match request.uri().path() {
+        "/raft" => etcd::post(context, request).await.map(whole),
+        "/raft/snapshot" => snapshot::receive_from_etcd(context, request)
+            .await
+            .map(whole),
+        path if path.starts_with("/raft/stream/") => etcd::stream(context, request).await,
+        _ => {
+            let mut page = pages::answer(context, request).await;
+            // An etcd opens a connection for each renewal that it forwards at the same time, and keeps
+            // them all. The streams must find room.
+            if Arc::strong_count(open) > CONNECTIONS_MAX / 2 {
+                page.headers_mut()
+                    .insert(CONNECTION, HeaderValue::from_static("close"));
+            }
+            return whole(page);
+        }
+    };
+    etcd::named(context, of_etcd.unwrap_or_else(whole))
 }
 
 /// Answers one request of another member.
@@ -296,14 +326,14 @@ pub(crate) fn answer_by<H, P, R>(calls: PeerServer<H>, page: P) -> Arc<PeerReque
 where
     H: Peer,
     P: Fn(Request<Incoming>) -> R + Send + Sync + 'static,
-    R: Future<Output = Reply> + Send + 'static,
+    R: Future<Output = Response<Body>> + Send + 'static,
 {
     Arc::new(move |request| {
         if is_grpc(&request) {
             return calls.clone().call(request);
         }
         let page = page(request);
-        Box::pin(async move { Ok(page.await.map(Body::new)) })
+        Box::pin(async move { Ok(page.await) })
     })
 }
 

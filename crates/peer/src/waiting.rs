@@ -17,6 +17,7 @@ use ferrod_wal::Identity;
 use futures_util::FutureExt as _;
 use http::StatusCode;
 use tokio::task::JoinSet;
+use tonic::body::Body;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::encryption::{self, PeerHandshakes};
@@ -36,7 +37,9 @@ const WHY: &str = "this member is recovering and waits for the others";
 /// is on disk.
 pub async fn wait(listener: Acceptor, handshakes: Option<Arc<PeerHandshakes>>, identity: Identity) {
     let calls = PeerServer::new(WaitingService { identity });
-    let page = |_| async { reply::text(StatusCode::SERVICE_UNAVAILABLE, format!("{WHY}\n")) };
+    let page = |_| async {
+        reply::text(StatusCode::SERVICE_UNAVAILABLE, format!("{WHY}\n")).map(Body::new)
+    };
     let answer = thread::answer_by(calls, page);
     // Dropped with this future, because the answers are wrong as soon as the member has a log
     // again.

@@ -23,6 +23,10 @@ pub enum WireError {
 /// Converts an outgoing message. Returns `None` for a snapshot, which is sent by a separate call.
 pub(crate) fn encode(message: PeerMessage) -> Option<peer::Message> {
     let term = message.term.0;
+    // It was meant for an etcd, which the member has run until just now.
+    if term == 0 && matches!(message.body, PeerBody::Propose(_)) {
+        return None;
+    }
     let body = Some(body(message.body)?);
     Some(peer::Message { term, body })
 }

@@ -28,8 +28,8 @@ use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::AlarmMember;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_store::{
-    Alarms, Answer, ApplyResult, Effect, MemberChange, Recipient, Store, StoredConfState,
-    returns_rows,
+    Alarms, Answer, ApplyResult, ClusterLevel, Effect, MemberChange, Recipient, Store,
+    StoredConfState, returns_rows,
 };
 use ferrod_watch::EventBatch;
 
@@ -84,6 +84,7 @@ pub struct Replica {
     /// The time that the running compaction has spent on the key index.
     indexing: Option<Duration>,
     summaries: Arc<StartSummaries>,
+    began_beside_etcd: Arc<AtomicBool>,
     /// Limit of the number of learners, for entries that contain none.
     learners_max: usize,
 }
@@ -91,6 +92,7 @@ pub struct Replica {
 impl StateMachine for Replica {
     fn apply(&mut self, entries: Vec<Entry>) -> Result<(), BoxError> {
         let (began, count) = (self.parts.clock.now(), entries.len());
+        self.adopt_level();
         let mut entries = entries.into_iter();
         while let Some(last) = entries.as_slice().last() {
             self.parts.read_index.begins(last.index.0);
@@ -101,6 +103,7 @@ impl StateMachine for Replica {
     }
 
     fn check_change(&mut self, change: &CommittedChange) -> bool {
+        self.adopt_level();
         self.member_change(change).is_ok()
     }
 
@@ -195,6 +198,7 @@ impl Replica {
             leader: MemberId::NONE,
             indexing: None,
             summaries: Arc::default(),
+            began_beside_etcd: Arc::default(),
             learners_max: 1,
         }
     }
@@ -205,6 +209,24 @@ impl Replica {
         Replica {
             learners_max,
             ..self
+        }
+    }
+
+    /// Lets a cluster without a level follow etcd's rules, from the first entry after the flag is set.
+    #[must_use]
+    pub fn with_began_beside_etcd(self, began_beside_etcd: Arc<AtomicBool>) -> Replica {
+        Replica {
+            began_beside_etcd,
+            ..self
+        }
+    }
+
+    fn adopt_level(&mut self) {
+        let store = &mut self.parts.store;
+        if self.began_beside_etcd.load(Ordering::Acquire)
+            && store.cluster().level() == ClusterLevel::FIRST
+        {
+            store.adopt_level(ClusterLevel::ETCD_PEERS);
         }
     }
 

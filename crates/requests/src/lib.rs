@@ -10,4 +10,4 @@ mod peers;
 
 pub use error::{RequestError, refused};
 pub use flush::flush_applied;
-pub use peers::{PeerKind, Peers, PendingResponse, RequestTimeouts};
+pub use peers::{PeerKind, Peers, PendingResponse, PendingRoles, RequestTimeouts};

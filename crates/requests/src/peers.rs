@@ -1,10 +1,12 @@
 //! How a member sends requests to the others.
 
+use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_node::MemberId;
+use ferrod_proto::Code;
 use ferrod_proto::peer::{PeerResponse, PromoteRequest, peer_request};
 
 use crate::error::RequestError;
@@ -21,6 +23,10 @@ pub struct RequestTimeouts {
 /// The response of another member, or its error, or that of the connection.
 pub type PendingResponse<'a> =
     Pin<Box<dyn Future<Output = Result<PeerResponse, RequestError>> + Send + 'a>>;
+
+/// Whether each member is a learner, by its id.
+pub type PendingRoles<'a> =
+    Pin<Box<dyn Future<Output = Result<BTreeMap<u64, bool>, RequestError>> + Send + 'a>>;
 
 /// The program that a member runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,6 +45,21 @@ pub trait Peers: Send + Sync {
     /// The program that a member ran when it was last seen; `None` if it has never been seen.
     fn kind(&self, _member: MemberId) -> Option<PeerKind> {
         Some(PeerKind::Ferrod)
+    }
+
+    /// The version of a member that runs etcd.
+    fn etcd_version(&self, _member: MemberId) -> Option<String> {
+        None
+    }
+
+    /// Asks a member that runs etcd for the members, once it has applied all that is committed now.
+    fn roles_at_etcd(&self, _member: MemberId) -> PendingRoles<'_> {
+        Box::pin(async {
+            Err(RequestError::peer(
+                Code::Unimplemented,
+                "no member runs etcd",
+            ))
+        })
     }
 
     /// Sends a request over a connection that is kept until a request goes to another member. This

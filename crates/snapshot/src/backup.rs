@@ -203,7 +203,8 @@ fn add_storage_version(rows: &mut Vec<SmallRow>) -> String {
         let row = rows_of(rows, bucket).find(|(_, found, _)| found == key);
         row.map(|(.., version)| version.clone())
     };
-    let version = find(Bucket::Cluster, CLUSTER_VERSION);
+    // No etcd reads a file of the version that a cluster has until all first members have started.
+    let version = find(Bucket::Cluster, CLUSTER_VERSION).filter(|version| version != "3.0.0");
     let Some(version) = version.or_else(|| find(Bucket::Meta, STORAGE_VERSION)) else {
         return String::new();
     };

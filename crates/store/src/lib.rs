@@ -34,6 +34,7 @@ mod cluster;
 mod compat;
 mod conf_state;
 mod convert;
+mod copied_rows;
 mod error;
 mod level;
 mod member;

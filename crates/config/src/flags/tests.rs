@@ -45,7 +45,7 @@ discovery-dial-timeout=2s discovery-request-timeout=5s discovery-keepalive-time=
 discovery-keepalive-timeout=6s discovery-insecure-transport=true
 discovery-insecure-skip-tls-verify=false discovery-cert= discovery-key= discovery-cacert=
 discovery-user= discovery-password= discovery-srv= discovery-srv-name= discovery-fallback=exit
-strict-reconfig-check=true max-cluster-level=0 pre-vote=true auto-compaction-mode=periodic auto-compaction-retention=0
+strict-reconfig-check=true max-cluster-level=0 max-cluster-version= pre-vote=true auto-compaction-mode=periodic auto-compaction-retention=0
 v2-deprecation=write-only backup-dir= backup-interval=24h0m0s backup-keep=7 cert-file= key-file= client-cert-file= client-key-file=
 client-cert-auth=false client-crl-file= client-cert-allowed-hostname= trusted-ca-file=
 auto-tls=false peer-cert-file= peer-key-file= peer-client-cert-file= peer-client-key-file=

@@ -114,6 +114,7 @@ const LINES: &str = r#"
 --bootstrap-defrag-threshold-megabytes=7
 --max-learners=7
 --max-cluster-level=1
+--max-cluster-version=3.6
 --feature-gates=AllAlpha=true
 --force-new-cluster
 --unsafe-no-fsync

@@ -40,7 +40,11 @@ pub async fn compare(checker: Arc<CorruptionChecker>, checks: CorruptionCheckCon
         tokio::select! {
             () = tick(&mut compactions) => comparison.compare_compactions().await,
             () = tick(&mut whole) => comparison.compare_newest(Depth::AllRows).await,
-            () = checker.comparison_requested.notified() => comparison.compare_newest(Depth::Cheap).await,
+            () = checker.comparison_requested.notified() => {
+                if !checker.engine.has_etcd() {
+                    comparison.compare_newest(Depth::Cheap).await;
+                }
+            }
         }
     }
 }
@@ -81,6 +85,10 @@ pub async fn request_comparison(checker: Arc<CorruptionChecker>) {
 
 async fn try_request(checker: &CorruptionChecker) -> Result<(), RequestError> {
     let engine = &checker.engine;
+    // It has compared by itself then.
+    if engine.has_etcd() {
+        return Ok(());
+    }
     engine.barrier(None).await?;
     let leader = engine.node.status().soft.leader.known();
     let leader = leader.ok_or(ApiError::NoLeader)?;
@@ -163,7 +171,7 @@ impl Comparison {
     /// Compares the hashes of compactions, latest first, until one is found for which all members
     /// have a hash.
     async fn compare_compactions(&mut self) {
-        if !self.is_responsible() {
+        if !self.is_responsible() || self.checker.engine.has_etcd() {
             self.matched_at = self.checker.engine.clock.now();
             return;
         }
@@ -266,6 +274,12 @@ impl Comparison {
         hashes: &[PeerHash],
         verdict: HashVerdict,
     ) {
+        if self.checker.engine.has_etcd() {
+            self.checker
+                .act_beside_etcd((point, kind), hashes, false, true)
+                .await;
+            return;
+        }
         log_diverged(point, hashes, &verdict);
         match verdict {
             HashVerdict::Minority { hash, diverged } => {
@@ -298,7 +312,7 @@ fn log_incomplete(point: HashPoint, missing: &[MemberId]) {
     );
 }
 
-fn log_diverged(point: HashPoint, hashes: &[PeerHash], verdict: &HashVerdict) {
+pub(super) fn describe(hashes: &[PeerHash]) -> String {
     let hashes: Vec<String> = hashes
         .iter()
         .map(|(member, hash)| match hash {
@@ -306,8 +320,12 @@ fn log_diverged(point: HashPoint, hashes: &[PeerHash], verdict: &HashVerdict) {
             None => format!("{member}: unknown"),
         })
         .collect();
+    hashes.join(", ")
+}
+
+pub(super) fn log_diverged(point: HashPoint, hashes: &[PeerHash], verdict: &HashVerdict) {
     let (revision, compact_revision) = (point.revision, point.compacted);
-    let hashes = hashes.join(", ");
+    let hashes = describe(hashes);
     match verdict {
         HashVerdict::Minority { diverged, .. } => tracing::error!(
             revision,

@@ -138,7 +138,9 @@ impl CorruptionChecker {
             });
             (id, hash)
         });
-        futures_util::future::join_all(requests).await
+        let hashes = futures_util::future::join_all(requests).await;
+        self.note_equals(&hashes);
+        hashes
     }
 
     pub(super) async fn request_hash(

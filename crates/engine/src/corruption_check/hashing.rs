@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use ferrod_env::Clock;
 use ferrod_mvcc::{CompactionHasher, Views};
+use ferrod_node::MemberId;
 use ferrod_recovery::RecoveryState;
 use ferrod_store::ClusterView;
 
@@ -44,9 +45,30 @@ pub fn start_while_small(
     clock: Arc<dyn Clock>,
     recovery: Arc<RecoveryState>,
 ) -> io::Result<JoinHandle<()>> {
+    start_while_needed(views, cluster, clock, recovery, |_| false)
+}
+
+/// Like `start_hashing_while_small`, but also hashes a large store while a member `is_etcd`, because
+/// that has no digests.
+///
+/// # Errors
+/// If the thread cannot be created.
+pub fn start_while_needed(
+    views: &Views,
+    cluster: ClusterView,
+    clock: Arc<dyn Clock>,
+    recovery: Arc<RecoveryState>,
+    is_etcd: impl Fn(MemberId) -> bool + Send + 'static,
+) -> io::Result<JoinHandle<()>> {
     let of_thread = views.clone();
     spawn(views, clock, recovery, move || {
-        !super::digests::suffice(&of_thread, &cluster)
+        let has_etcd = cluster
+            .load()
+            .members
+            .present
+            .keys()
+            .any(|id| is_etcd(MemberId(*id)));
+        has_etcd || !super::digests::suffice(&of_thread, &cluster)
     })
 }
 

@@ -116,7 +116,8 @@ impl CorruptionChecker {
         &self,
         request: DivergedRequest,
     ) -> Result<PeerResponse, RequestError> {
-        if self.may_know_better() {
+        let has_etcd = self.engine.has_etcd();
+        if self.may_know_better() && !has_etcd {
             let text = "this member keeps its data: it may have a restored backup that the majority lacks; upgrade all members";
             tracing::error!("{text}");
             return Err(RequestError::peer(Code::FailedPrecondition, text));
@@ -135,9 +136,13 @@ impl CorruptionChecker {
             "this member has diverged from the majority: at revision {} its hash is {own}, and not {}",
             point.revision, request.hash
         );
-        let recovery = self.engine.recovery.clone();
-        // This waits for the disk. It fails only if the member is stopping anyway.
-        let _stopping = tokio::task::spawn_blocking(move || recovery.require(&reason)).await;
+        if has_etcd {
+            self.stop_beside_etcd(&reason);
+        } else {
+            let recovery = self.engine.recovery.clone();
+            // This waits for the disk. It fails only if the member is stopping anyway.
+            let _stopping = tokio::task::spawn_blocking(move || recovery.require(&reason)).await;
+        }
         Ok(PeerResponse {
             content: Some(peer_response::Content::Diverged(DivergedResponse {})),
         })

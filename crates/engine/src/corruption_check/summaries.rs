@@ -15,7 +15,7 @@ use ferrod_proto::peer::{
     PeerResponse, StateSummary, SummaryRequest, SummaryResponse, peer_request, peer_response,
 };
 use ferrod_recovery::Origin;
-use ferrod_requests::{RequestError, RequestTimeouts};
+use ferrod_requests::{PeerKind, RequestError, RequestTimeouts};
 use ferrod_store::{Member, Summary};
 
 use super::CorruptionChecker;
@@ -51,6 +51,8 @@ struct Round {
     older: Vec<MemberId>,
     /// Number of other members that have answered, with a summary or without one.
     answers_count: usize,
+    /// Number of members that run etcd. They are not asked, and compared in another way.
+    etcds_count: usize,
     members_count: usize,
 }
 
@@ -85,7 +87,11 @@ impl Round {
         }
         if self.has_all_summaries() || self.agrees_with_majority() {
             Evidence::Complete
-        } else if is_alone || !self.others.is_empty() || !self.older.is_empty() {
+        } else if is_alone
+            || self.etcds_count > 0
+            || !self.others.is_empty()
+            || !self.older.is_empty()
+        {
             Evidence::Partial
         } else if self.answers_count > 0 {
             Evidence::NoSummary
@@ -198,7 +204,7 @@ impl SummaryComparison {
     async fn act_on(&mut self, round: &Round) -> Vec<MemberId> {
         match round.verdict() {
             SummaryVerdict::Right => {
-                if round.answers_count + 1 == round.members_count {
+                if round.answers_count + round.etcds_count + 1 == round.members_count {
                     self.completed = round.index;
                 }
                 if round.agrees_with_majority() {
@@ -250,10 +256,8 @@ impl CorruptionChecker {
         let (index, summary) = self.summaries.latest()?;
         let cluster = self.engine.cluster.load();
         let is_connected = |member: &&Member| {
-            self.engine
-                .peers
-                .active_since(MemberId(member.id))
-                .is_some()
+            let id = MemberId(member.id);
+            self.engine.peers.active_since(id).is_some() && !self.engine.is_etcd(id)
         };
         let connected = cluster.members.present.values().filter(is_connected);
         let answers = connected.map(|member| self.request_summary(member, index));
@@ -269,12 +273,18 @@ impl CorruptionChecker {
             ahead_of_equals: Vec::new(),
             older: Vec::new(),
             answers_count: 0,
+            etcds_count: self.engine.etcd_members().len(),
             members_count: cluster.members.present.len(),
         };
         for answer in answers.into_iter().flatten() {
             round.answers_count += 1;
             match answer {
-                SummaryAnswer::Summary(other, ahead) => {
+                SummaryAnswer::Summary(mut other, ahead) => {
+                    // This checksum includes the level, which members that began beside an etcd reach
+                    // at different entries. They compare their members with the etcd.
+                    if self.may_have_etcd() {
+                        other.summary.members = summary.members;
+                    }
                     if other.summary == summary {
                         round.ahead_of_equals.extend(ahead);
                     }
@@ -285,6 +295,13 @@ impl CorruptionChecker {
             }
         }
         Some(round)
+    }
+
+    /// Whether a member runs etcd or has never been seen, at any level.
+    fn may_have_etcd(&self) -> bool {
+        let (engine, cluster) = (&self.engine, self.engine.cluster.load());
+        let mut members = cluster.members.present.keys().map(|id| MemberId(*id));
+        members.any(|id| id != engine.member && engine.peers.kind(id) != Some(PeerKind::Ferrod))
     }
 
     /// Whether a member runs a version that makes summaries. An older one gives up its state for the

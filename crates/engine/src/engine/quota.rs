@@ -89,6 +89,13 @@ impl Engine {
     }
 
     async fn raise_no_space(&self, completions: &Arc<CompletionQueue>) {
+        // The alarm would stop a cluster whose own files fit, for a member that it does not need yet.
+        if self.is_learner() && self.has_etcd() {
+            return self.recovery.stop(format!(
+                "the data of the cluster exceed the quota of this learner, {} bytes; start it with a larger --quota-backend-bytes",
+                self.limits.quota_shown
+            ));
+        }
         tracing::warn!(
             "quota-size-bytes" = self.limits.quota_shown,
             error = ApiError::NoSpace.text(),

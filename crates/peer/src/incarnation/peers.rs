@@ -1,6 +1,6 @@
 //! The latest start of each other member that this one has seen.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -62,6 +62,11 @@ impl PeerIncarnations {
             known: Mutex::new(known),
             writing: Mutex::new(()),
         })
+    }
+
+    /// The members of which a start was seen.
+    pub(crate) fn members(&self) -> BTreeSet<u64> {
+        self.known.lock().members.keys().copied().collect()
     }
 
     /// Checks a start that a member claims, without waiting.

@@ -46,7 +46,7 @@ pub(super) async fn give(context: &PeerContext, to: MemberId) -> Result<Snapshot
     let permit = context.snapshots.newest_permit.clone().try_acquire_owned();
     let permit =
         permit.map_err(|_| Status::unavailable("the state is being sent to another member"))?;
-    let (sender, state) = prepare(&context.snapshots)
+    let (export, state) = prepare(&context.snapshots)
         .await
         .map_err(Status::unavailable)?;
     tracing::warn!(
@@ -56,6 +56,7 @@ pub(super) async fn give(context: &PeerContext, to: MemberId) -> Result<Snapshot
     );
     let (pieces, outgoing) = mpsc::channel(2);
     let sending = async move {
+        let sender = Box::new(Sender::new(*export, Bytes::new()));
         if let Err(error) = send(sender, &pieces).await {
             tracing::warn!("remote-peer-id" = %to, error, "failed to send the state of this member");
         }

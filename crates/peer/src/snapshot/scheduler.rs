@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrod_mvcc::Export;
 use ferrod_node::{ConfState, LogIndex, MemberId, PeerBody, PeerMessage, SnapshotMeta, Term};
-use ferrod_snapshot::Sender;
 use ferrod_store::StoredConfState;
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
@@ -43,10 +43,10 @@ pub(crate) struct SnapshotScheduler {
 enum Offer {
     Queued,
     Preparing,
-    Ready(Box<Sender>),
+    Ready(Box<Export>),
 }
 
-type Prepared = Result<(Box<Sender>, SnapshotMeta), String>;
+type Prepared = Result<(Box<Export>, SnapshotMeta), String>;
 
 enum SnapshotEvent {
     Prepared(MemberId, Prepared),
@@ -134,8 +134,8 @@ impl SnapshotScheduler {
         };
         let wanted = matches!(self.offers.get(&to), Some(Offer::Preparing));
         match prepared {
-            Ok((sender, state)) if wanted => {
-                self.offers.insert(to, Offer::Ready(sender));
+            Ok((export, state)) if wanted => {
+                self.offers.insert(to, Offer::Ready(export));
                 self.context.node.snapshot_prepared(to, Ok(state));
             }
             Err(reason) if wanted => {
@@ -154,8 +154,8 @@ impl SnapshotScheduler {
             return;
         };
         let offer = self.offers.remove(&to);
-        let (sender, peer) = match (offer, self.context.directory.get(to)) {
-            (Some(Offer::Ready(sender)), Some(peer)) => (sender, peer),
+        let (export, peer) = match (offer, self.context.directory.get(to)) {
+            (Some(Offer::Ready(export)), Some(peer)) => (export, peer),
             (offer, _) => {
                 // It must be there, so that the next call frees its place.
                 self.offers.extend(offer.map(|offer| (to, offer)));
@@ -166,7 +166,7 @@ impl SnapshotScheduler {
         let snapshot = OutgoingSnapshot::new(self.context.clone(), peer, &message, state);
         let events = self.event_sender.clone();
         let task = async move {
-            snapshot.run(sender).await;
+            snapshot.run(*export).await;
             let _stopping = events.send(SnapshotEvent::Ended);
         };
         tokio::spawn(task.boxed());
@@ -206,7 +206,7 @@ pub(super) async fn prepare(snapshots: &SnapshotStorage) -> Prepared {
             term: Term(head.applied.term),
             conf: ConfState::new(ids(conf.voters), ids(conf.learners)),
         };
-        Ok((Box::new(Sender::new(export, bytes::Bytes::new())), state))
+        Ok((Box::new(export), state))
     });
     begun.await.unwrap_or_else(|error| Err(error.to_string()))
 }

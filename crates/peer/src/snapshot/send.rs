@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ferrod_gotext::GoDuration;
 use ferrod_logging::error_chain;
-use ferrod_mvcc::Views;
+use ferrod_mvcc::{Export, Views};
 use ferrod_node::{LogIndex, MemberId, PeerMessage, SnapshotMeta};
 use ferrod_proto::peer::peer_client::PeerClient;
 use ferrod_proto::peer::{
@@ -20,6 +20,7 @@ use tokio::sync::{mpsc, oneshot};
 use tonic::Status;
 
 use super::rate_limiter::{RateLimiter, WorkCounters};
+use super::to_etcd;
 use crate::context::PeerContext;
 use crate::dial::{PeerChannel, dial};
 use crate::directory::Peer;
@@ -68,6 +69,8 @@ enum SendError {
     Export(#[from] ferrod_snapshot::Error),
     #[error("a thread has ended")]
     Thread,
+    #[error("{0}")]
+    Etcd(String),
 }
 
 impl SendError {
@@ -81,6 +84,8 @@ impl SendError {
 pub(super) struct OutgoingSnapshot {
     context: Arc<PeerContext>,
     peer: Arc<Peer>,
+    message: PeerMessage,
+    state: SnapshotMeta,
     header: SnapshotHeader,
     /// Number of bytes that the receiver has confirmed.
     reached: u64,
@@ -142,6 +147,8 @@ impl OutgoingSnapshot {
         OutgoingSnapshot {
             context,
             peer,
+            message: message.clone(),
+            state: state.clone(),
             header,
             reached: 0,
             outcome,
@@ -149,7 +156,7 @@ impl OutgoingSnapshot {
     }
 
     /// Sends the snapshot until it has arrived, or the transfer fails.
-    pub(super) async fn run(mut self, sender: Box<Sender>) {
+    pub(super) async fn run(mut self, export: Export) {
         let peer = self.peer.clone();
         let began = self.context.clock.now();
         tracing::info!(
@@ -159,7 +166,7 @@ impl OutgoingSnapshot {
         );
         let sent = tokio::select! {
             () = peer.gone() => Err(SendError::Closed),
-            sent = self.send_with_retries(sender) => sent,
+            sent = self.send(export) => sent,
         };
         let took = self.context.clock.now().saturating_sub(began);
         match sent {
@@ -189,6 +196,16 @@ impl OutgoingSnapshot {
                 "failed to send database snapshot"
             ),
         }
+    }
+
+    async fn send(&mut self, export: Export) -> Result<u64, SendError> {
+        if self.context.directory.kinds().is_etcd(self.peer.id) {
+            let announced = (&self.message, &self.state);
+            let sent = to_etcd::send(&self.context, &self.peer, announced, export).await;
+            return sent.map_err(SendError::Etcd);
+        }
+        self.send_with_retries(Box::new(Sender::new(export, Bytes::new())))
+            .await
     }
 
     async fn send_with_retries(&mut self, mut sender: Box<Sender>) -> Result<u64, SendError> {

@@ -4,6 +4,8 @@
 //! A member that joins requests the list of members from the others. The list must agree with the
 //! flags, and the member gets the id that the cluster has assigned to its URLs.
 
+mod etcd_releases;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -11,7 +13,7 @@ use ferrod_config::ids::ClusterId;
 use ferrod_config::{ClusterState, Config, InitialCluster, InitialMember, MemberUrl};
 use ferrod_logging::error_chain;
 use ferrod_node::MemberId;
-use ferrod_peer::{PeerDialer, SPEAKS_ETCD, has_lived};
+use ferrod_peer::{PeerDialer, has_lived};
 use ferrod_store::Member;
 
 use super::same_addresses::{
@@ -74,7 +76,7 @@ async fn begin(
     let others = others(&initial);
     let asking = (
         answers(dialer, &others, NEW_TIMEOUT),
-        refuse_etcd(dialer, &others),
+        etcd_releases::check(config, dialer, &others),
     );
     let (running, refused) = futures_util::future::join(asking.0, asking.1).await;
     refused?;
@@ -109,7 +111,7 @@ async fn join(
                 .to_owned(),
         )
     })?;
-    refuse_etcd(dialer, &others).await?;
+    etcd_releases::check(config, dialer, &others).await?;
     let local = match_in_time(&initial, &running).await.map_err(|why| {
         let urls = running.members.iter().flat_map(|member| &member.peer_urls);
         let urls: Vec<&str> = urls.map(String::as_str).collect();
@@ -135,17 +137,6 @@ async fn join(
         local,
         first: Vec::new(),
     })
-}
-
-/// Checks that none of the other members is etcd, because this one would wait for it forever. If an
-/// etcd starts later, the connections to it detect that.
-async fn refuse_etcd(dialer: &PeerDialer, urls: &[MemberUrl]) -> Result<(), Error> {
-    let asked = urls.iter().map(|url| dialer.is_etcd(url, NEW_TIMEOUT));
-    let answers = futures_util::future::join_all(asked).await;
-    match urls.iter().zip(answers).find(|(_, is_etcd)| *is_etcd) {
-        Some((url, _)) => Err(Error::Start(format!("{url}: {SPEAKS_ETCD}"))),
-        None => Ok(()),
-    }
 }
 
 /// Peer URLs of the other members, sorted.

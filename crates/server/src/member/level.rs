@@ -4,6 +4,7 @@
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ferrod_config::Config;
@@ -67,6 +68,28 @@ impl LevelKeeper {
             };
             tokio::time::sleep(pause).await;
         }
+        if self
+            .directory
+            .kinds()
+            .began_beside_etcd()
+            .load(Ordering::Acquire)
+        {
+            self.tell_adopted_level().await;
+        }
+    }
+
+    /// Puts the level that this member has taken from an etcd into the log, for a ferrod that has not
+    /// met one itself.
+    async fn tell_adopted_level(&self) {
+        let (level, completions) = (ClusterLevel::ETCD_PEERS, Arc::default());
+        while self
+            .engine
+            .propose_as_member(level.to_request(), &completions, None)
+            .await
+            .is_err()
+        {
+            tokio::time::sleep(FAILURE_PAUSE).await;
+        }
     }
 
     /// Only records the level, for a member that does not serve yet. The leader may raise it as soon
@@ -98,7 +121,10 @@ impl LevelKeeper {
         let (engine, level) = (&self.engine, self.engine.cluster.level());
         let offer = |id: &u64| match MemberId(*id) {
             member if member == engine.member => Some((member, self.directory.offered_level())),
-            member => Some((member, self.directory.get(member)?.offered_level()?)),
+            member => Some((
+                member,
+                self.directory.offer_of(&*self.directory.get(member)?)?,
+            )),
         };
         let cluster = engine.cluster.load();
         let offers: Vec<_> = cluster

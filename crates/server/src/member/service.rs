@@ -151,12 +151,14 @@ impl<'m> RunningMember<'m> {
         self.opened.services.held_calls.release();
         self.upkeep.spawn(summaries.run().boxed());
         self.upkeep.spawn(level.run().boxed());
+        self.upkeep
+            .spawn(corruption_check::compare_beside_etcd(self.checker.clone()).boxed());
         if self.had_data {
             self.upkeep
                 .spawn(corruption_check::request_comparison(self.checker.clone()).boxed());
         }
         let dialer = self.opened.dialer().clone();
-        let versions = VersionMonitor::new(self.opened.engine.clone(), dialer);
+        let versions = VersionMonitor::new(self.opened.engine.clone(), dialer, self.config);
         self.upkeep
             .spawn(versions.run(self.config.downgrade_check_time).boxed());
         self.client_listeners.open_for_clients();
@@ -231,7 +233,8 @@ async fn come_up(
     if is_unconfirmed {
         checker.check_against_leader().await;
     }
-    if had_data && config.gates.is_enabled(Gate::InitialCorruptCheck) {
+    checker.check_against_etcd().await;
+    if had_data && !engine.has_etcd() && config.gates.is_enabled(Gate::InitialCorruptCheck) {
         let check = corruption_check::check_before_serving(checker);
         check.await.map_err(Error::Start)?;
     }

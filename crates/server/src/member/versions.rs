@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrod_config::MemberUrl;
-use ferrod_config::version::ETCD_VERSION;
+use ferrod_config::version::{ETCD_MIN_CLUSTER_VERSION, ETCD_VERSION};
+use ferrod_config::{Config, MemberUrl};
 use ferrod_node::{MemberId, Role};
 use ferrod_peer::PeerDialer;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
@@ -19,12 +19,17 @@ use ferrod_engine::Engine;
 const FIRST_INTERVAL: Duration = Duration::from_millis(100);
 const INTERVAL: Duration = Duration::from_secs(1);
 
+/// Time after the start for which a new cluster stays without a version while a member is silent.
+const SILENCE_MAX: Duration = Duration::from_secs(1);
+
 /// Watches the versions of the members.
 pub(super) struct VersionMonitor {
     engine: Arc<Engine>,
     dialer: PeerDialer,
     /// The version of this member.
     own: MinorVersion,
+    /// The highest version to which it raises the cluster.
+    highest: MinorVersion,
     completions: Arc<CompletionQueue>,
 }
 
@@ -35,11 +40,17 @@ struct ServerVersion {
 }
 
 impl VersionMonitor {
-    pub(super) fn new(engine: Arc<Engine>, dialer: PeerDialer) -> VersionMonitor {
+    pub(super) fn new(engine: Arc<Engine>, dialer: PeerDialer, config: &Config) -> VersionMonitor {
+        let own = MinorVersion::parse(ETCD_VERSION).unwrap_or(MinorVersion::FIRST);
+        let highest = config
+            .cluster_version_max
+            .as_deref()
+            .and_then(MinorVersion::parse);
         VersionMonitor {
             engine,
             dialer,
-            own: MinorVersion::parse(ETCD_VERSION).unwrap_or(MinorVersion::FIRST),
+            own,
+            highest: highest.map_or(own, |highest| highest.min(own)),
             completions: Arc::default(),
         }
     }
@@ -51,6 +62,7 @@ impl VersionMonitor {
         let clock = self.engine.clock.clone();
         let mut known = self.engine.cluster.load();
         let mut checked = clock.now();
+        let began = checked;
         loop {
             let cluster = self.engine.cluster.load();
             if cluster.version != known.version {
@@ -58,7 +70,8 @@ impl VersionMonitor {
                 known = cluster.clone();
             }
             if self.engine.node.status().soft.role == Role::Leader {
-                self.set_version(&cluster).await;
+                self.set_version(&cluster, clock.now() >= began + SILENCE_MAX)
+                    .await;
                 if downgrade_check.is_some_and(|interval| clock.now() >= checked + interval) {
                     checked = clock.now();
                     self.end_downgrade(&cluster).await;
@@ -72,15 +85,24 @@ impl VersionMonitor {
         }
     }
 
-    async fn set_version(&self, cluster: &Cluster) {
+    /// `is_overdue`: a cluster without a version has waited long enough for its silent members.
+    async fn set_version(&self, cluster: &Cluster, is_overdue: bool) {
+        let highest = match cluster.downgrade {
+            Some(_) => self.own,
+            None => self.highest,
+        };
         // Members with lower versions than this one can only delay a change, so usually there is
         // nothing to ask them.
-        if cluster.next_version(Some(self.own)).is_none() {
+        if cluster.next_version(Some(highest)).is_none() {
             return;
         }
-        let lowest = match cluster.version {
-            None => None,
-            Some(_) => self.versions(cluster).await.into_iter().flatten().min(),
+        let lowest = match self.versions(cluster).await {
+            Some(versions) => versions.into_iter().chain([highest]).min(),
+            // A silent member may be an etcd that would stop at any version above its own.
+            None if cluster.version.is_none() && is_overdue => {
+                MinorVersion::parse(ETCD_MIN_CLUSTER_VERSION)
+            }
+            None => return,
         };
         if let Some(next) = cluster.next_version(lowest) {
             let ver = next.with_patch();

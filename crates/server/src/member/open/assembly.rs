@@ -15,7 +15,8 @@ use ferrod_mvcc::backend::Backend;
 use ferrod_node::{LogIndex, MemberId, Node, NodeHandle, NodeParts, Timing, is_newcomer};
 use ferrod_peer::{
     Heartbeats, LeaderClient, LocalIncarnation, Newcomer, PeerContext, PeerDialer, PeerDirectory,
-    PeerIncarnations, PeerTransport, RECEIVED_REQUESTS_MAX, ReceivedRequests, SnapshotStorage,
+    PeerIncarnations, PeerKinds, PeerTransport, RECEIVED_REQUESTS_MAX, ReceivedRequests,
+    SnapshotStorage,
 };
 use ferrod_recovery::RecoveryState;
 use ferrod_replica::{
@@ -66,9 +67,10 @@ pub(super) fn start(
         ClusterId(opened.identity.cluster),
         MemberId(opened.identity.member),
     );
-    let shared = SharedParts::new(
+    let mut shared = SharedParts::new(
         config, identity, &mut store, backend, clock, recovering, fatal,
     )?;
+    shared.directory = directory(config, &peer_incarnations)?;
     // Before the log is changed: the member must not run without its audit log.
     let audit_log = shared.audit_log(config)?;
     let passwords = users::passwords(config)?;
@@ -111,11 +113,13 @@ pub(super) fn start(
     })
     .map_err(|source| of_node("start the log", source))?;
     let (clock, recovery) = (shared.clock.clone(), shared.recovery.clone());
-    let hashing = corruption_check::start_hashing_while_small(
+    let directory = shared.directory.clone();
+    let hashing = corruption_check::start_hashing_while_needed(
         &shared.views,
         shared.cluster.clone(),
         clock,
         recovery,
+        move |member| directory.kinds().is_etcd(member),
     );
     let hashing = match hashing {
         Ok(hashing) => hashing,
@@ -259,9 +263,7 @@ impl SharedParts {
             disk_full: Arc::default(),
             members_changed: Arc::default(),
             compacted: Arc::default(),
-            directory: Arc::new(PeerDirectory::with_level_max(
-                config.cluster_level_max.map(ClusterLevel),
-            )),
+            directory: Arc::default(),
             recovery: Arc::new(recovery),
             fatal,
         })
@@ -294,6 +296,7 @@ impl SharedParts {
             clock: self.clock.clone(),
             metrics: self.metrics.clone(),
         })
+        .with_began_beside_etcd(self.directory.kinds().began_beside_etcd().clone())
         .with_learners_max(config.cluster.learners_max)
     }
 
@@ -361,7 +364,8 @@ impl SharedParts {
                 self.views.clone(),
                 self.backend.clone(),
                 config.limits.request_bytes_max,
-            ),
+            )
+            .with_etcd_snapshots(&config.member_dir(), config.storage.quota.bytes()),
             envelope_bytes_max: settings::envelope_bytes_max(config),
         }
     }
@@ -414,6 +418,14 @@ impl SharedParts {
             recovery: self.recovery,
         }
     }
+}
+
+/// The other members: none yet, but with the programs that they ran.
+fn directory(config: &Config, starts: &PeerIncarnations) -> Result<Arc<PeerDirectory>, Error> {
+    let kinds = PeerKinds::read(&config.member_dir(), starts);
+    let kinds = kinds.map_err(|source| Error::system("read which members run etcd", source))?;
+    let directory = PeerDirectory::with_level_max(config.cluster_level_max.map(ClusterLevel));
+    Ok(Arc::new(directory.with_kinds(kinds)))
 }
 
 /// Creates the metrics, with the values that never change.

@@ -30,7 +30,7 @@ const MEMBERS_TIMEOUT: Duration = Duration::from_secs(2);
 /// their requests with the fact that it is recovering, too.
 ///
 /// # Errors
-/// If the identity of this member is lost.
+/// If the identity of this member is lost, or another member runs etcd.
 pub(super) async fn until_answered(
     config: &Config,
     dir: &DataDir,
@@ -47,6 +47,7 @@ pub(super) async fn until_answered(
     let _waiting = listeners.answer_as_waiting(identity)?;
     let mut logged = (String::new(), 0);
     loop {
+        refuse_etcd(listeners.dialer(), &evidence).await?;
         let reason = match ask_round(listeners.dialer(), &evidence, identity).await {
             Ok(RecoveryPlan { floor, until }) => {
                 return Ok(ReplacementPlan {
@@ -66,6 +67,27 @@ pub(super) async fn until_answered(
         }
         logged.1 += 1;
         tokio::time::sleep(ROUND_PAUSE).await;
+    }
+}
+
+/// An etcd tells no term, and as a leader it never forgets what a member has acknowledged.
+async fn refuse_etcd(dialer: &PeerDialer, evidence: &LocalEvidence) -> Result<(), Error> {
+    let asked = evidence
+        .urls
+        .iter()
+        .map(|url| dialer.is_etcd(url, MEMBERS_TIMEOUT));
+    let answers = futures_util::future::join_all(asked).await;
+    match evidence
+        .urls
+        .iter()
+        .zip(answers)
+        .find(|(_, is_etcd)| *is_etcd)
+    {
+        Some((url, _)) => Err(Error::Start(format!(
+            "this member is damaged, and cannot recover from its peers while one of them runs etcd ({url}): remove it from its \
+             cluster and add it again with an empty directory"
+        ))),
+        None => Ok(()),
     }
 }
 
