@@ -20,6 +20,7 @@ use anyhow::{Context, Result};
 
 use crate::not_run::NotRun;
 use crate::shell;
+pub(crate) use go::ETCD_PEERS;
 
 /// A tool for the end-to-end suites.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -35,6 +36,8 @@ pub(crate) enum Tool {
     /// etcd 3.6, to which data return
     #[value(name = "etcd-3.6")]
     Etcd36,
+    /// The oldest and the newest releases of etcd 3.6 and 3.7 that can be peers of ferrod
+    EtcdPeers,
     /// The Python clients etcd3 and etcd3gw
     Python,
     /// The JavaScript clients etcd3 and node-etcd
@@ -143,6 +146,7 @@ pub(crate) fn ensure(root: &Path, tool: Tool) -> Result<()> {
         }),
         Tool::Etcd35 => go::install_etcd_3_5(root, &folder),
         Tool::Etcd36 => go::install_etcd_3_6(root, &folder),
+        Tool::EtcdPeers => go::install_etcd_peers(root, &folder),
         Tool::Go => go::install(root, &folder),
         Tool::Judge => go::install_judge(root, &folder),
         Tool::Processes => go::install_processes(root, &folder),
@@ -235,6 +239,7 @@ pub(crate) fn folder(root: &Path, tool: Tool) -> PathBuf {
         Tool::Etcd34 => "etcd-3.4",
         Tool::Etcd35 => "etcd-3.5",
         Tool::Etcd36 => "etcd-3.6",
+        Tool::EtcdPeers => "etcd-peers",
         Tool::Python => "python",
         Tool::Node => "node",
         Tool::Go => "go",

@@ -25,7 +25,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use ferrod_harness::check::Request;
-use ferrod_harness::{Client, Endpoints, Load, block_on};
+use ferrod_harness::{Client, Endpoints, Load, Program, block_on};
 
 use foreign::Foreign;
 use scenario::Scenario;
@@ -50,6 +50,12 @@ pub struct Options {
     /// The server under test, built with failpoints; ferrod if not given
     #[arg(long)]
     pub subject: Option<PathBuf>,
+    /// How many of the members are real etcds. In rounds with an odd seed, one of them leads at first
+    #[arg(long, default_value_t = 0)]
+    pub etcds: usize,
+    /// Their program; that of `cargo xtask install` if not given
+    #[arg(long)]
+    pub etcd: Option<PathBuf>,
     /// Keeps what clients were told, in the layout of etcd's robustness reports; of a failed
     /// scenario it is kept anyway
     #[arg(long)]
@@ -64,6 +70,8 @@ impl Default for Options {
             seed: 1,
             trouble: 4000,
             subject: None,
+            etcds: 0,
+            etcd: None,
             export: None,
         }
     }
@@ -84,6 +92,7 @@ pub fn run(options: &Options) -> Result<()> {
         return Ok(());
     }
     let all = Scenario::value_variants().iter().copied();
+    let all = all.filter(|scenario| options.etcds == 0 || scenario.suits_etcd());
     let (by_default, others): (Vec<_>, Vec<_>) = all.partition(|scenario| scenario.by_default());
     let scenarios = if options.scenario.is_empty() {
         for scenario in others {
@@ -166,7 +175,7 @@ async fn run_one(
         Some(path) => path.clone(),
         None => ferrod_harness::binaries::ferrod_with_failpoints()?,
     };
-    let mut testbed = Testbed::start(&binary, folder, scenario, seed).await?;
+    let mut testbed = Testbed::start(&binary, &etcds(options)?, folder, scenario, seed).await?;
     let endpoints = testbed.cluster.members();
     let endpoints: Vec<_> = endpoints
         .map(|member| testbed.cluster.setup(member).endpoint())
@@ -195,6 +204,18 @@ async fn run_one(
     let mut summary = judge::judge(&testbed.cluster, &operations, &subscriptions, report).await?;
     summary.longest_gap = longest_gap;
     Ok(summary)
+}
+
+/// The program of each member that is an etcd.
+fn etcds(options: &Options) -> Result<Vec<Program>> {
+    let etcd = |_| {
+        options
+            .etcd
+            .as_ref()
+            .map(Program::new)
+            .map_or_else(Program::etcd, Ok)
+    };
+    (0..options.etcds).map(etcd).collect()
 }
 
 /// Starts clients that always use the same member, after one read of the empty store, which etcd's

@@ -35,6 +35,7 @@ pub mod locks;
 pub mod manual;
 pub mod members;
 pub mod metrics;
+pub mod mixed;
 pub mod neighbours;
 pub mod operation;
 pub mod pods;

@@ -1,5 +1,5 @@
 //! Tools that are written in Go, built with the module versions in each `go.sum`: the real etcd
-//! (`tests/go/etcd`) and its versions 3.5 and 3.6 (`tests/go/etcd-3.5`, `tests/go/etcd-3.6`), small
+//! (`tests/go/etcd`) and its versions 3.5 and 3.6 (`tests/go/etcd-3.5`, `tests/go/etcd-3.6`, `tests/go/etcd-peers`), small
 //! test programs for the Go clients (`tests/go`, `tests/go/directories`), etcd's checker of
 //! histories (`tests/go/judge`), etcd's end-to-end tests (`tests/go/processes`), and software that
 //! uses etcd (`tests/go/coredns`, `tests/go/m3`).
@@ -17,6 +17,9 @@ const ETCD: [(&str, &str); 3] = [
     ("etcdctl", "go.etcd.io/etcd/etcdctl/v3"),
     ("etcdutl", "go.etcd.io/etcd/etcdutl/v3"),
 ];
+
+/// The oldest and the newest releases of each version that can be in a cluster with ferrod.
+pub(crate) const ETCD_PEERS: [&str; 4] = ["3.6.4", "3.6.18", "3.7.1", "3.7.5"];
 
 /// The module of etcd's own tests.
 const ETCD_TESTS: &str = "go.etcd.io/etcd/tests/v3";
@@ -53,6 +56,18 @@ pub(super) fn install_etcd_3_6(root: &Path, folder: &Path) -> Result<()> {
     [server, utility]
         .iter()
         .try_for_each(|(program, package)| build(&source, &folder.join(program), package))
+}
+
+/// Builds the server and the tool for files of each of [`ETCD_PEERS`] into a folder in `folder`.
+pub(super) fn install_etcd_peers(root: &Path, folder: &Path) -> Result<()> {
+    let [server, _, utility] = ETCD;
+    for version in ETCD_PEERS {
+        let source = root.join("tests/go/etcd-peers").join(version);
+        for (program, package) in [server, utility] {
+            build(&source, &folder.join(version).join(program), package)?;
+        }
+    }
+    Ok(())
 }
 
 /// Builds the test programs into `folder`: for clientv3, and for the client of the v2 API.

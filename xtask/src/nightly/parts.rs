@@ -6,6 +6,7 @@ use std::process::Command;
 use anyhow::Result;
 
 use crate::deps::UNPUBLISHED;
+use crate::install::{self, ETCD_PEERS, Tool};
 use crate::suites::{Suite, xtask};
 use crate::{bench, e2e, fuzz, shell, users};
 
@@ -91,6 +92,13 @@ const END_TO_END: &[(&str, &[EndToEnd])] = &[
     ),
 ];
 
+/// The suites that run with each release of etcd that can be a peer.
+const MIXED: &[EndToEnd] = &[
+    ("mixed clusters", "mixed"),
+    ("faults with one etcd", "cluster --etcds=1 --rounds=2"),
+    ("faults with two etcds", "cluster --etcds=2 --rounds=2"),
+];
+
 /// The parts whose one suite needs a tool that the others do not.
 const WITH_TOOL: [(&str, &str, EndToEnd); 3] = [
     ("life-cycle", "released", ("life cycle", "life-cycle")),
@@ -147,6 +155,7 @@ pub(super) fn all(root: &Path) -> Result<Vec<Part>> {
         suite.commands.insert(0, xtask(root, &["install", tool]));
         parts.push(Part::on_programs(root, name, vec![suite]));
     }
+    parts.extend(ETCD_PEERS.map(|version| mixed(root, version)));
     parts.extend(software(root));
     Ok(parts)
 }
@@ -230,6 +239,24 @@ fn fuzzing(root: &Path) -> Result<Vec<Part>> {
         .zip(targets.chunks(TARGETS_PER_PART))
         .map(part)
         .collect())
+}
+
+/// Clusters of ferrod and one release of etcd.
+fn mixed(root: &Path, version: &str) -> Part {
+    let etcd = install::folder(root, Tool::EtcdPeers)
+        .join(version)
+        .join("etcd");
+    let suites = MIXED.iter().map(|suite| {
+        let mut suite = end_to_end(root, suite);
+        for command in &mut suite.commands {
+            command.arg("--etcd").arg(&etcd);
+        }
+        suite
+            .commands
+            .insert(0, xtask(root, &["install", "etcd-peers"]));
+        suite
+    });
+    Part::on_programs(root, &format!("mixed-{version}"), suites.collect())
 }
 
 /// Each software is compiled or downloaded first, which takes longer than its scenario.

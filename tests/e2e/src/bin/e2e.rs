@@ -8,8 +8,8 @@ use ferrod_tests::released;
 use ferrod_tests::{
     amplification, backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage,
     dashboard, differential, directories, discovery, drill, failover, from_etcd, gateway, interop,
-    judges, kubernetes, life_cycle, manual, members, neighbours, operation, pods, proxies, script,
-    tls, upgrade, upkeep, users,
+    judges, kubernetes, life_cycle, manual, members, mixed, neighbours, operation, pods, proxies,
+    script, tls, upgrade, upkeep, users,
 };
 
 /// Whole processes against real etcd and real clients.
@@ -41,8 +41,10 @@ enum Suite {
     Amplification(amplification::Options),
     /// The JSON gateway gives the same responses as that of etcd
     Gateway(gateway::Options),
-    /// Ferrod and etcd in one cluster say why that cannot be
+    /// Etcd stops at the directory of ferrod, and applies the entry of a level to no effect
     BesideEtcd(beside_etcd::Options),
+    /// Ferrod and real etcds in one cluster: replacement both ways, requests, and differences
+    Mixed(mixed::Options),
     /// Members whose files are damaged heal from the others
     Damage(damage::Options),
     /// The dashboard does in a real browser what people expect
@@ -128,6 +130,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::BadInput(options) => bad_input::run(&options),
         Suite::Amplification(options) => amplification::run(&options),
         Suite::BesideEtcd(options) => beside_etcd::run(&options),
+        Suite::Mixed(options) => mixed::run(&options),
         Suite::Clients(options) => clients::run(&options),
         Suite::Gateway(options) => gateway::run(&options),
         Suite::Etcdctl(options) => script::etcdctl_on_ferrod(&options),

@@ -86,6 +86,15 @@ impl Scenario {
         )
     }
 
+    /// Whether any of its members may be an etcd, which has no failpoints and other metrics.
+    pub(super) fn suits_etcd(self) -> bool {
+        self.has_report()
+            && !matches!(
+                self,
+                Scenario::FollowerSlowDisk | Scenario::LeaderSlowDisk | Scenario::Deaths
+            )
+    }
+
     /// Whether it needs faults of single connections between members.
     pub(super) fn has_network_faults(self) -> bool {
         matches!(

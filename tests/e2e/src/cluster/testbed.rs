@@ -17,9 +17,10 @@ pub(super) struct Testbed {
 
 impl Testbed {
     /// Starts the members for a scenario and waits until they take writes. The seed chooses among
-    /// network faults.
+    /// network faults. The first members run the `etcds`.
     pub(super) async fn start(
         binary: &Path,
+        etcds: &[Program],
         folder: &Path,
         scenario: Scenario,
         seed: u64,
@@ -32,7 +33,11 @@ impl Testbed {
         let mut cluster = Cluster::new(program, folder, scenario.members())?;
         cluster.configure(|member, setup| {
             let (namespace, address) = (network.namespace(member), network.address(member));
-            setup.in_namespace(namespace, address).with_failpoints()
+            let setup = setup.in_namespace(namespace, address);
+            match etcds.get(member) {
+                Some(etcd) => setup.program(etcd.clone()),
+                None => setup.with_failpoints(),
+            }
         });
         let faults = match scenario.has_network_faults() {
             true => {
@@ -42,6 +47,14 @@ impl Testbed {
             false => None,
         };
         cluster.start_all().await?;
+        if !etcds.is_empty() {
+            let leader = if seed % 2 == 1 {
+                0
+            } else {
+                scenario.members() - 1
+            };
+            cluster.move_leader(leader).await?;
+        }
         cluster.wait_writable().await?;
         Ok(Testbed {
             cluster,

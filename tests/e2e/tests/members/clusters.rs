@@ -1,6 +1,6 @@
 //! Several members: elections, broken links and discovery.
 
-use ferrod_tests::{discovery, failover, three_members, unix_sockets};
+use ferrod_tests::{discovery, failover, mixed, three_members, unix_sockets};
 
 use crate::FERROD;
 
@@ -71,4 +71,14 @@ fn a_member_that_cannot_be_called_counts() {
 #[test]
 fn large_entries_cross_slow_links() {
     three_members::large_entries_cross_slow_links(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn bad_requests_streams_and_snapshots_of_an_etcd_are_refused() {
+    mixed::bad_input_is_refused(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn no_cluster_begins_with_an_old_etcd() {
+    mixed::an_old_etcd_is_refused(FERROD.as_ref()).unwrap();
 }

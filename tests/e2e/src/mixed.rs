@@ -1,0 +1,103 @@
+//! Clusters in which some members are real etcds.
+
+mod bad_input;
+mod differences;
+mod replacement;
+mod requests;
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+use clap::ValueEnum;
+use ferrod_harness::{Cluster, Program, run_test};
+
+pub use bad_input::{an_old_etcd_is_refused, is_refused as bad_input_is_refused};
+
+/// Options of the suite.
+#[derive(Debug, Clone, Default, clap::Args)]
+pub struct Options {
+    /// The server to test; ferrod if not given
+    #[arg(long)]
+    pub subject: Option<PathBuf>,
+    /// The etcd of the other members; that of `cargo xtask install` if not given
+    #[arg(long)]
+    pub etcd: Option<PathBuf>,
+    /// Only these scenarios
+    #[arg(long, value_enum, value_delimiter = ',')]
+    pub only: Vec<Scenario>,
+}
+
+/// What happens to a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Scenario {
+    /// Three etcds are replaced by ferrods and back, under load, with TLS between them.
+    Replacement,
+    /// A ferrod joins by the log of an etcd, and then keeps or raises the version of the cluster.
+    Versions,
+    /// Each member serves leases, reads, logins and promotions, whichever kind leads.
+    Requests,
+    /// A ferrod with other keys does not begin to serve.
+    OtherKeys,
+    /// A ferrod that differs after a compaction stops.
+    OtherHistory,
+    /// A ferrod that counts other members stops.
+    OtherMembers,
+    /// A damaged ferrod does not recover from the others.
+    Damage,
+}
+
+/// The two programs.
+struct Programs {
+    ferrod: Program,
+    etcd: Program,
+}
+
+impl Programs {
+    /// Adds a flag for both.
+    fn flag(&self, flag: &str) -> Programs {
+        Programs {
+            ferrod: self.ferrod.clone().flag(flag),
+            etcd: self.etcd.clone().flag(flag),
+        }
+    }
+
+    /// Three members that have not started: `ferrods` of ferrod, and then etcds.
+    fn cluster(&self, folder: &Path, ferrods: usize) -> Result<Cluster> {
+        let mut cluster = Cluster::new(self.etcd.clone(), folder, 3)?;
+        cluster.configure(|member, setup| match member < ferrods {
+            true => setup.program(self.ferrod.clone()),
+            false => setup,
+        });
+        Ok(cluster)
+    }
+}
+
+/// Runs the scenarios and prints a line for each.
+///
+/// # Errors
+/// The first that fails; the members' data and logs are kept then.
+pub fn run(options: &Options) -> Result<()> {
+    let etcd = options.etcd.as_ref().map(Program::new);
+    let programs = Programs {
+        ferrod: Program::under_test(options.subject.as_deref())?,
+        etcd: etcd.map_or_else(Program::etcd, Ok)?,
+    };
+    // Otherwise each change of the members waits until all have been connected for five seconds.
+    let programs = programs.flag("--strict-reconfig-check=false");
+    let is_chosen =
+        |scenario: &&Scenario| options.only.is_empty() || options.only.contains(scenario);
+    for scenario in Scenario::value_variants().iter().filter(is_chosen) {
+        let done = run_test(async |folder| match scenario {
+            Scenario::Replacement => replacement::there_and_back(&programs, folder).await,
+            Scenario::Versions => replacement::versions(&programs, folder).await,
+            Scenario::Requests => requests::at_each_member(&programs, folder).await,
+            Scenario::OtherKeys => differences::keys(&programs, folder).await,
+            Scenario::OtherHistory => differences::history(&programs, folder).await,
+            Scenario::OtherMembers => differences::members(&programs, folder).await,
+            Scenario::Damage => differences::damage(&programs, folder).await,
+        });
+        done.with_context(|| format!("scenario {scenario:?}"))?;
+        println!("mixed: {scenario:?}");
+    }
+    Ok(())
+}

@@ -1,0 +1,155 @@
+//! A ferrod that differs from two etcds stops, and leaves the cluster to them.
+
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use ferrod_harness::clock::poll;
+use ferrod_harness::{Cluster, PATIENCE, binaries, programs};
+use ferrod_proto::etcdserverpb::request_op::Request;
+use ferrod_proto::etcdserverpb::{
+    CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest,
+};
+
+use super::Programs;
+
+const FERROD: usize = 0;
+const ETCD: usize = 1;
+
+const DIFFERS: &str = "found data inconsistency with peers";
+const LAST_EQUAL: &str = "ferrod_server_peer_last_equal_timestamp_seconds";
+
+/// The members are restored from two backups with the same revision.
+pub(super) async fn keys(programs: &Programs, folder: &Path) -> Result<()> {
+    let mut cluster = programs.cluster(folder, 1)?;
+    let (ours, theirs) = (
+        backup(programs, folder, "ours").await?,
+        backup(programs, folder, "theirs").await?,
+    );
+    programs::restore(&binaries::ferroctl()?, &ours, cluster.setup(FERROD))?;
+    let etcdutl = programs.etcd.path().with_file_name("etcdutl");
+    for member in ETCD..3 {
+        programs::restore(&etcdutl, &theirs, cluster.setup(member))?;
+        cluster.spawn(member)?;
+    }
+    for member in ETCD..3 {
+        cluster.wait_ready(member).await?;
+    }
+    cluster.spawn(FERROD)?;
+    stops_alone(&mut cluster, DIFFERS).await?;
+    ensure!(
+        !cluster
+            .setup(FERROD)
+            .log()
+            .contains("ready to serve client requests"),
+        "it has served"
+    );
+    Ok(())
+}
+
+/// A backup of an etcd in which one key has this value.
+async fn backup(programs: &Programs, folder: &Path, value: &'static str) -> Result<PathBuf> {
+    let source = Cluster::start(programs.etcd.clone(), &folder.join(value), 1).await?;
+    source.put(0, "key", value).await?;
+    let (endpoint, file) = (
+        source.setup(0).endpoint(),
+        folder.join(format!("{value}.db")),
+    );
+    let path = file.to_str().context("a path in UTF-8")?;
+    programs::tool(
+        &binaries::ferroctl()?,
+        &["--endpoints", &endpoint, "snapshot", "save", path],
+    )?;
+    Ok(file)
+}
+
+/// etcd compacts wrongly at a transaction that deletes a key and puts it again, which only it accepts.
+pub(super) async fn history(programs: &Programs, folder: &Path) -> Result<()> {
+    let mut cluster = programs.cluster(folder, 1)?;
+    cluster.start_all().await?;
+    let client = cluster.client(ETCD).await?;
+    let compact = async |revision| {
+        let request = CompactionRequest {
+            revision,
+            physical: true,
+        };
+        client.kv().compact(request).await.map(drop)
+    };
+    let compared_at_start = cluster.metric(FERROD, LAST_EQUAL).await?;
+    ensure!(compared_at_start > 0.0, "it serves without a comparison");
+    compact(cluster.put(ETCD, "key", "1").await?).await?;
+    // The sum of two times, because now both etcds are asked.
+    let both = poll(PATIENCE, async || {
+        (cluster.metric(FERROD, LAST_EQUAL).await.ok()? > 1.5 * compared_at_start).then_some(())
+    });
+    both.await
+        .context("it does not compare after a compaction")?;
+
+    let delete = DeleteRangeRequest {
+        key: "k".into(),
+        range_end: "\0".into(),
+        ..DeleteRangeRequest::default()
+    };
+    let put = PutRequest {
+        key: "key".into(),
+        ..PutRequest::default()
+    };
+    let success = [
+        Request::RequestDeleteRange(delete),
+        Request::RequestPut(put),
+    ];
+    let txn = TxnRequest {
+        success: success
+            .map(|request| RequestOp {
+                request: Some(request),
+            })
+            .into(),
+        ..TxnRequest::default()
+    };
+    let header = client.kv().txn(txn).await?.into_inner().header;
+    compact(header.context("a header")?.revision).await?;
+    let next = cluster.put(ETCD, "other", "1").await?;
+    compact(next).await?;
+    stops_alone(&mut cluster, DIFFERS).await
+}
+
+/// The etcds accept a second learner, and the ferrod does not.
+pub(super) async fn members(programs: &Programs, folder: &Path) -> Result<()> {
+    let programs = Programs {
+        ferrod: programs.ferrod.clone(),
+        etcd: programs.etcd.clone().flag("--max-learners=2"),
+    };
+    let mut cluster = programs.cluster(folder, 1)?;
+    cluster.start_all().await?;
+    cluster.move_leader(ETCD).await?;
+    cluster.add(ETCD, true).await?;
+    cluster.add(ETCD, true).await?;
+    stops_alone(&mut cluster, "--max-learners").await
+}
+
+pub(super) async fn damage(programs: &Programs, folder: &Path) -> Result<()> {
+    let mut cluster = programs.cluster(folder, 1)?;
+    cluster.start_all().await?;
+    cluster.put(FERROD, "key", "1").await?;
+    cluster.kill(FERROD)?;
+    for segment in std::fs::read_dir(cluster.setup(FERROD).data_dir().join("member/wal"))? {
+        let path = segment?.path();
+        if path.extension().is_some_and(|extension| extension == "wal") {
+            // The header stays, and with it the identity of the member.
+            let file = std::fs::File::options().write(true).open(path)?;
+            file.write_all_at(b"not a log", 200)?;
+        }
+    }
+    cluster.spawn(FERROD)?;
+    stops_alone(&mut cluster, "while one of them runs etcd").await
+}
+
+async fn stops_alone(cluster: &mut Cluster, reason: &str) -> Result<()> {
+    let ended = cluster.wait_end(FERROD).await?;
+    let said = cluster.setup(FERROD).log_tail(5);
+    ensure!(!ended.success() && said.contains(reason), "{ended}\n{said}");
+    cluster.put(ETCD, "afterwards", "1").await?;
+    let errors = cluster.status(ETCD).await?.errors;
+    ensure!(errors.is_empty(), "{errors:?}");
+    Ok(())
+}

@@ -1,0 +1,152 @@
+//! Requests that a follower passes on to its leader, or that all members must understand.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use ferrod_harness::clock::poll;
+use ferrod_harness::users::{Admin, log_in};
+use ferrod_harness::{Client, Cluster, PATIENCE};
+use ferrod_proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseTimeToLiveRequest, MemberPromoteRequest,
+    PutRequest,
+};
+use futures_util::{TryStreamExt as _, stream};
+use tonic::Request;
+
+use super::Programs;
+use super::replacement::add_learner;
+
+/// More than a member has connections for, because an etcd takes one renewal in each request.
+const LEASES: i64 = 150;
+const TTL: i64 = 600;
+
+/// A cluster that begins mixed. The etcds run their own checks of the hashes all the time.
+pub(super) async fn at_each_member(programs: &Programs, folder: &Path) -> Result<()> {
+    let programs = programs
+        .flag("--bcrypt-cost=4")
+        .flag("--corrupt-check-time=300ms");
+    let mut cluster = programs.cluster(folder, 2)?;
+    cluster.start_all().await?;
+    let client = cluster.client(0).await?;
+    for id in 1..=LEASES {
+        client
+            .lease()
+            .lease_grant(LeaseGrantRequest { id, ttl: TTL })
+            .await?;
+    }
+    let attached = PutRequest {
+        key: "attached".into(),
+        lease: 1,
+        ..PutRequest::default()
+    };
+    client.kv().put(attached).await?;
+    for leader in [0, 2] {
+        cluster.move_leader(leader).await?;
+        cluster.wait_writable().await?;
+        for member in cluster.members() {
+            let served = serves(&cluster, member).await;
+            served.with_context(|| format!("at member {member}, while {leader} leads"))?;
+        }
+    }
+    cluster
+        .wait_for_log(2, r#""number-of-peers-checked":2"#)
+        .await?;
+    ensure!(
+        cluster.status(0).await?.errors.is_empty(),
+        "there is an alarm"
+    );
+    promotion_with_token(&mut cluster, &programs).await
+}
+
+async fn serves(cluster: &Cluster, member: usize) -> Result<()> {
+    let value = cluster.put(member, "key", "value").await?.to_string();
+    cluster
+        .put(cluster.other_than(member), "key", value.clone())
+        .await?;
+    let client = cluster.client(member).await?;
+    ensure!(
+        client.get("key").await?.is_some_and(|kv| kv.value == value),
+        "the read is stale"
+    );
+
+    // The last one does not exist.
+    let renewals = (1..=LEASES + 1).map(async |id| {
+        let renewals = stream::iter([LeaseKeepAliveRequest { id }]);
+        let mut responses = client
+            .lease()
+            .lease_keep_alive(renewals)
+            .await?
+            .into_inner();
+        let ttl = responses.try_next().await?.context("no response")?.ttl;
+        ensure!(
+            ttl == if id > LEASES { 0 } else { TTL },
+            "lease {id} was renewed for {ttl} s"
+        );
+        Ok(())
+    });
+    futures_util::future::try_join_all(renewals).await?;
+    let time_to_live = async |id| {
+        let found = client
+            .lease()
+            .lease_time_to_live(LeaseTimeToLiveRequest { id, keys: true })
+            .await?;
+        anyhow::Ok(found.into_inner())
+    };
+    let found = time_to_live(1).await?;
+    ensure!(
+        found.ttl > 0 && found.granted_ttl == TTL && found.keys == ["attached"],
+        "{found:?}"
+    );
+    ensure!(
+        time_to_live(LEASES + 1).await?.ttl == -1,
+        "a lease that does not exist has time left"
+    );
+    Ok(())
+}
+
+/// An etcd leads, and checks the token that a ferrod passes on to it.
+async fn promotion_with_token(cluster: &mut Cluster, programs: &Programs) -> Result<()> {
+    let (_, id) = add_learner(cluster, &programs.ferrod, 0).await?;
+    let client = cluster.client(0).await?;
+    Admin::enable(client.clone()).await?;
+    for issuer in [0, 2] {
+        let token = log_in(&cluster.client(issuer).await?, "root").await?;
+        for member in 0..3 {
+            let put = put_with(&cluster.client(member).await?, &token).await;
+            put.with_context(|| format!("the token of member {issuer} at member {member}"))?;
+        }
+    }
+    let token = log_in(&client, "root").await?;
+    let promoted = poll(PATIENCE, async || {
+        let request = with_token(MemberPromoteRequest { id }, &token).ok()?;
+        match client.cluster().member_promote(request).await {
+            Err(status) if status.message().contains("in sync with leader") => None,
+            outcome => Some(outcome),
+        }
+    });
+    let members = promoted
+        .await
+        .context("the learner does not catch up")??
+        .into_inner()
+        .members;
+    ensure!(
+        members.len() == 4 && members.iter().all(|member| !member.is_learner),
+        "{members:?}"
+    );
+    Ok(())
+}
+
+async fn put_with(client: &Client, token: &str) -> Result<()> {
+    let put = PutRequest {
+        key: "key".into(),
+        ..PutRequest::default()
+    };
+    client.kv().put(with_token(put, token)?).await?;
+    Ok(())
+}
+
+fn with_token<T>(message: T, token: &str) -> Result<Request<T>> {
+    let mut request = Request::new(message);
+    request.metadata_mut().insert("token", token.parse()?);
+    Ok(request)
+}
