@@ -53,6 +53,8 @@ export class Cluster {
   /** The member that serves this page. */
   local = null;
   members = [];
+  /** The features that wait for the last etcd to leave. */
+  waiting = [];
   /** Latencies by member, name of the series and number of the slot. */
   slots = new Map();
   time = 0;
@@ -67,7 +69,8 @@ export class Cluster {
     this.time = answer.time;
     this.slotSeconds = answer.slot_seconds;
     this.bounds = answer.bounds_micros;
-    const name = ({ id, report }) => report?.name || id;
+    this.waiting = answer.waiting;
+    const name = (member) => member.name || member.id;
     this.members = answer.members.sort((a, b) => name(a).localeCompare(name(b)));
     const oldest = (this.time - HISTORY_SECONDS) / this.slotSeconds;
     for (const { id, report } of this.members) {
@@ -105,6 +108,12 @@ export class Cluster {
 
   member(id) {
     return this.members.find((member) => member.id === id);
+  }
+
+  /** An etcd sends no report, so its connection counts. */
+  isReachable(id) {
+    const member = this.member(id);
+    return Boolean(member?.report) || (member?.program === 'etcd' && member.is_connected);
   }
 
   name(id) {

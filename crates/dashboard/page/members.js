@@ -19,6 +19,7 @@ export async function show({ main, cluster, live, may, signal, attempt, again })
   members.sort((a, b) => named(a).localeCompare(named(b)));
   const { alarms = [] } = await call('maintenance/alarm', { action: 'GET' }, signal);
   const report = (member) => cluster.member(hex(member.ID))?.report;
+  const isReachable = (member) => cluster.isReachable(hex(member.ID));
   const leads = (member) => cluster.leader === hex(member.ID);
   const isLocal = (member) => cluster.local === hex(member.ID);
 
@@ -105,6 +106,15 @@ export async function show({ main, cluster, live, may, signal, attempt, again })
     },
     'Last backup': ({ last_backup: at }) => (at ? `${span(cluster.time - at)} ago` : 'none by this member'),
   };
+  const program = (member) => {
+    const seen = cluster.member(hex(member.ID));
+    return seen?.program === 'etcd' ? `etcd ${seen.version}` : (seen?.program ?? '–');
+  };
+  const foundEqual = (member) => {
+    const at = cluster.member(hex(member.ID))?.equal_at;
+    return at ? `${span(cluster.time - at)} ago` : 'not compared by this member';
+  };
+  const waiting = () => cluster.waiting.length > 0 && h('p', { class: 'verdict' }, `Off until the last etcd has left: ${cluster.waiting.join('; ')}.`);
   const row = (name, content) => h('div', {}, h('dt', {}, name), h('dd', {}, content));
   const card = (live, member) =>
     h(
@@ -116,11 +126,11 @@ export async function show({ main, cluster, live, may, signal, attempt, again })
         named(member),
         ' ',
         live.part(
-          () => [leads(member), Boolean(report(member))],
+          () => [leads(member), isReachable(member)],
           () => [
             member.isLearner && h('span', { class: 'badge' }, 'learner'),
             leads(member) && h('span', { class: 'badge leader' }, 'leader'),
-            !report(member) && h('span', { class: 'badge problem' }, 'not reachable'),
+            !isReachable(member) && h('span', { class: 'badge problem' }, 'not reachable'),
           ],
           'span',
         ),
@@ -129,6 +139,8 @@ export async function show({ main, cluster, live, may, signal, attempt, again })
         'dl',
         { class: 'facts' },
         row('ID', hex(member.ID)),
+        row('Program', live.text(() => program(member))),
+        !isLocal(member) && row('Found equal', live.text(() => foundEqual(member))),
         Object.entries(facts).map(([name, fact]) => row(name, live.text(() => (report(member) ? fact(report(member)) : '–')))),
         row('For clients', (member.clientURLs ?? ['–']).join(', ')),
         row('For members', (member.peerURLs ?? ['–']).join(', ')),
@@ -168,6 +180,7 @@ export async function show({ main, cluster, live, may, signal, attempt, again })
   append(
     main,
     h('div', {}, alarms.map(alarm)),
+    live.part(() => cluster.waiting.length, waiting),
     may.isRoot &&
       h(
         'div',

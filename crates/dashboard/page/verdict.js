@@ -22,7 +22,7 @@ const warning = (text, advice) => ({ level: 'warning', text, advice });
 export function verdict(cluster) {
   const { leader, members } = cluster;
   const names = (list) => list.map(({ id }) => cluster.name(id)).join(', ');
-  const silent = members.filter(({ report }) => !report);
+  const silent = members.filter(({ id }) => !cluster.isReachable(id));
   const away = silent.length ? ` ${names(silent)} cannot be reached.` : '';
   if (!leader) {
     return problem(

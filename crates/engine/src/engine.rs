@@ -37,6 +37,7 @@ use tokio::sync::Notify;
 pub use flush::{FlushLoop, flush_bytes_range};
 pub use leases::{ForwardedRenewal, RenewalQueue, forward_renewals};
 pub use observer::NodeObserver;
+pub use programs::MemberProgram;
 pub use written_keys::WrittenKeys;
 
 use crate::request_ids::RequestIds;

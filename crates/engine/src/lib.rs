@@ -12,7 +12,7 @@ mod engine;
 mod request_ids;
 
 pub use engine::{
-    Engine, FlushLoop, ForwardedRenewal, NodeObserver, RenewalQueue, RequestLimits, WrittenKeys,
-    flush_bytes_range, forward_renewals,
+    Engine, FlushLoop, ForwardedRenewal, MemberProgram, NodeObserver, RenewalQueue, RequestLimits,
+    WrittenKeys, flush_bytes_range, forward_renewals,
 };
 pub use request_ids::RequestIds;

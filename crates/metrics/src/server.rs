@@ -2,6 +2,7 @@
 
 use std::sync::{Mutex, OnceLock, PoisonError};
 
+use prometheus::core::Collector as _;
 use prometheus::{Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
 
 use crate::buckets::{fine, milliseconds};
@@ -23,6 +24,10 @@ pub struct ServerMetrics {
     pub cluster_level: IntGauge,
     /// When each other member was last found to have the same hash. Label: its id.
     pub peer_last_equal_timestamp_seconds: IntGaugeVec,
+    /// 1 for each member. Labels: its id, its program, and the version of that.
+    pub member_program: IntGaugeVec,
+    /// 1 for each feature that waits for the last etcd to leave. Label: its name.
+    pub feature_waits_for_etcd: IntGaugeVec,
     /// The highest level that this program supports.
     pub supported_level: IntGauge,
     /// How many times certificates, keys, CAs or revocation lists had changed and could not be
@@ -101,7 +106,17 @@ impl ServerMetrics {
             peer_last_equal_timestamp_seconds: r.gauges(
                 "ferrod_server_peer_last_equal_timestamp_seconds",
                 "When this member last found that another one has the same hash.",
-                &["Remote"],
+                &["member"],
+            ),
+            member_program: r.gauges(
+                "ferrod_server_member_program",
+                "1 for each member, with the program that it ran when it was last seen.",
+                &["member", "program", "version"],
+            ),
+            feature_waits_for_etcd: r.gauges(
+                "ferrod_server_feature_waits_for_etcd",
+                "1 for each feature that is off while a member runs etcd.",
+                &["feature"],
             ),
             supported_level: r.gauge("ferrod_server_supported_level", "The highest cluster level that this program supports."),
             tls_reload_failures: r.gauge(
@@ -248,6 +263,21 @@ impl ServerMetrics {
         self.feature_enabled
             .with_label_values(&[name, stage])
             .set(i64::from(enabled));
+    }
+
+    /// The time in `peer_last_equal_timestamp_seconds`, if the member has one.
+    #[must_use]
+    pub fn last_equal(&self, member: &str) -> Option<i64> {
+        // Asking for a series by its label would create it.
+        let families = self.peer_last_equal_timestamp_seconds.collect();
+        let mut series = families.iter().flat_map(|family| family.get_metric());
+        let found = series.find(|series| {
+            series
+                .get_label()
+                .iter()
+                .any(|label| label.value() == member)
+        })?;
+        Some(found.get_gauge().get_value() as i64)
     }
 
     /// Shows the version of the cluster, such as `3.7`; the one before drops to zero.

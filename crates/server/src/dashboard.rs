@@ -60,12 +60,21 @@ struct ClusterOverview {
     /// Upper bounds of the buckets of all latencies.
     bounds_micros: Vec<u32>,
     members: Vec<MemberEntry>,
+    /// The features that wait for the last etcd to leave.
+    waiting: &'static [&'static str],
 }
 
 #[derive(Serialize)]
 struct MemberEntry {
     id: String,
-    /// Null if the member does not answer.
+    name: String,
+    /// `ferrod`, `etcd` or `unknown`, and the version of etcd that it is or matches.
+    program: &'static str,
+    version: Option<String>,
+    is_connected: bool,
+    /// When it was last found to have the same hash as this member, in seconds since 1970.
+    equal_at: Option<i64>,
+    /// Null if the member does not answer, as an etcd never does.
     report: Option<Value>,
 }
 
@@ -118,13 +127,21 @@ impl MemberReports {
             return latest.json.clone();
         }
         let cluster = engine.cluster.load();
-        let ids = cluster.members.present.keys().map(|id| MemberId(*id));
-        let entries = ids.map(async |id| MemberEntry {
-            id: id.to_string(),
-            report: match id == engine.member {
-                true => Some(MemberReport::of(engine, after).to_json()),
-                false => self.request(engine, id, after).await,
-            },
+        let entries = cluster.members.present.values().map(async |member| {
+            let id = MemberId(member.id);
+            let program = engine.program_of(id);
+            MemberEntry {
+                id: id.to_string(),
+                name: member.name.clone(),
+                program: program.name,
+                version: program.version,
+                is_connected: id == engine.member || engine.peers.active_since(id).is_some(),
+                equal_at: program.equal_at,
+                report: match id == engine.member {
+                    true => Some(MemberReport::of(engine, after).to_json()),
+                    false => self.request(engine, id, after).await,
+                },
+            }
         });
         let answer = ClusterOverview {
             member: engine.member.to_string(),
@@ -132,6 +149,7 @@ impl MemberReports {
             slot_seconds: SLOT_SECONDS,
             bounds_micros: bucket_bounds().collect(),
             members: futures_util::future::join_all(entries).await,
+            waiting: engine.waiting_features(),
         };
         let json = serde_json::to_vec(&answer).expect("all names are strings");
         let json = Bytes::from(json);

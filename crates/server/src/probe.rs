@@ -4,12 +4,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use ferrod_http::{AlarmKind, Consistency, Probe, RaftStatus};
-use ferrod_metrics::{Metrics, MvccMetrics, Operation};
+use ferrod_metrics::{Metrics, MvccMetrics, Operation, ServerMetrics};
 use ferrod_mvcc::{KeyRange, RangeQuery};
-use ferrod_node::Role;
+use ferrod_node::{MemberId, Role};
 use ferrod_proto::etcdserverpb::AlarmType;
 use ferrod_tls::ServerTls;
 use ferrod_watch::HubStats;
+use parking_lot::Mutex;
 
 use ferrod_engine::Engine;
 use ferrod_grpc::internal::Worker;
@@ -23,6 +24,8 @@ pub(crate) struct MemberProbe {
     tls: Vec<Arc<ServerTls>>,
     /// Number of events that the metrics already contain.
     events_shown: AtomicU64,
+    /// The labels of the programs of the members in the metrics.
+    programs_shown: Mutex<Vec<[String; 3]>>,
 }
 
 impl MemberProbe {
@@ -36,6 +39,7 @@ impl MemberProbe {
             workers,
             tls,
             events_shown: AtomicU64::new(0),
+            programs_shown: Mutex::default(),
         }
     }
 
@@ -54,6 +58,43 @@ impl MemberProbe {
         let read = reader.range(&view, &query, &mut |_| {});
         note_range(&self.engine, before, read.is_ok());
         read.map(drop).map_err(|error| error.to_string())
+    }
+
+    fn refresh_programs(&self, server: &ServerMetrics) {
+        let labels = |id: &u64| {
+            let program = self.engine.program_of(MemberId(*id));
+            [
+                MemberId(*id).to_string(),
+                program.name.to_owned(),
+                program.version.unwrap_or_default(),
+            ]
+        };
+        let programs: Vec<_> = self
+            .engine
+            .cluster
+            .load()
+            .members
+            .present
+            .keys()
+            .map(labels)
+            .collect();
+        // Another scrape may be reading them, so they are only replaced after a change.
+        let mut shown = self.programs_shown.lock();
+        if *shown == programs {
+            return;
+        }
+        *shown = programs;
+        server.member_program.reset();
+        for labels in &*shown {
+            server.member_program.with_label_values(labels).set(1);
+        }
+        server.feature_waits_for_etcd.reset();
+        for feature in self.engine.waiting_features() {
+            server
+                .feature_waits_for_etcd
+                .with_label_values(&[feature])
+                .set(1);
+        }
     }
 
     fn refresh_watches(&self, mvcc: &MvccMetrics) {
@@ -196,6 +237,8 @@ impl Probe for MemberProbe {
             let patch = version.rfind('.').unwrap_or(version.len());
             server.set_cluster_version(&version[..patch]);
         }
+
+        self.refresh_programs(server);
 
         let view = engine.views.load();
         let mvcc = &metrics.mvcc;

@@ -6,9 +6,10 @@ use ferrod_gotext::{Base, parse_uint};
 
 use super::get::is_serializable;
 use super::text;
+use super::top::programs;
 use crate::Error;
 use crate::cli::{MemberAdd, MemberList, MemberUpdate, Plain};
-use crate::print::{Added, MemberDone};
+use crate::print::{Added, Format, MemberDone};
 use crate::session::{Session, Timeout};
 use crate::syntax::peer_url;
 
@@ -84,7 +85,19 @@ fn member_id(words: &[OsString]) -> Result<u64, Error> {
 pub(super) async fn list(args: MemberList, session: &mut Session<'_, '_>) -> Result<(), Error> {
     // etcdctl names the wrong flag in this error. We name the right one.
     let linearizable = !is_serializable(&args.consistency)?;
-    let (client, style) = session.client(Timeout::Flag).await?;
-    let answer = client.member_list(linearizable).await?;
-    session.show(&answer, &style)
+    let timeout = session.flags.command_timeout;
+    let settings = session.settings(&[])?;
+    let answer = settings
+        .client(Some(timeout))
+        .await?
+        .member_list(linearizable)
+        .await?;
+    session.show(&answer, &settings.style)?;
+    // The output stays that of etcdctl, for the programs that read it.
+    if matches!(settings.style.format, Format::Simple | Format::Table) {
+        for line in programs::ask(settings).await {
+            session.terminal.complain(line + "\n")?;
+        }
+    }
+    Ok(())
 }

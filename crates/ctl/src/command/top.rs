@@ -4,6 +4,7 @@
 //! callers. With other servers, the directories that are written most come from a watch.
 
 mod callers;
+pub(super) mod programs;
 mod sample;
 mod view;
 mod writes;
@@ -136,7 +137,10 @@ impl Members {
         for (at, sample) in reading.join_all().await {
             let before = self.last[at].take();
             let endpoint = self.endpoints[at].clone();
-            rates.push(MemberRates::new(endpoint, before.as_ref(), &sample));
+            rates.push(MemberRates {
+                programs: sample.as_ref().map(programs::describe).unwrap_or_default(),
+                ..MemberRates::new(endpoint, before.as_ref(), &sample)
+            });
             self.last[at] = sample.ok();
         }
         rates.sort_by(|a, b| a.endpoint.cmp(&b.endpoint));

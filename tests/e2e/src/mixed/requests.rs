@@ -1,11 +1,12 @@
 //! Requests that a follower passes on to its leader, or that all members must understand.
 
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
 use ferrod_harness::users::{Admin, log_in};
-use ferrod_harness::{Client, Cluster, PATIENCE};
+use ferrod_harness::{Client, Cluster, PATIENCE, binaries, pages};
 use ferrod_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseKeepAliveRequest, LeaseTimeToLiveRequest, MemberPromoteRequest,
     PutRequest,
@@ -48,6 +49,7 @@ pub(super) async fn at_each_member(programs: &Programs, folder: &Path) -> Result
             served.with_context(|| format!("at member {member}, while {leader} leads"))?;
         }
     }
+    shows_the_programs(&cluster).await?;
     cluster
         .wait_for_log(2, r#""number-of-peers-checked":2"#)
         .await?;
@@ -56,6 +58,36 @@ pub(super) async fn at_each_member(programs: &Programs, folder: &Path) -> Result
         "there is an alarm"
     );
     promotion_with_token(&mut cluster, &programs).await
+}
+
+async fn shows_the_programs(cluster: &Cluster) -> Result<()> {
+    let (endpoint, etcd) = (cluster.setup(0).endpoint(), cluster.id(2).await?);
+    let equal = poll(PATIENCE, async || {
+        let page = pages::get(&endpoint, "/dashboard/members").await.ok()?;
+        let overview: serde_json::Value = serde_json::from_slice(&page.body).ok()?;
+        let mut members = overview["members"].as_array()?.iter();
+        let etcd = members.find(|member| member["program"] == "etcd")?;
+        (etcd["is_connected"] == true && etcd["equal_at"].is_i64()).then_some(())
+    });
+    equal
+        .await
+        .context("the dashboard does not show the etcd as equal")?;
+    for command in [&["member", "list"][..], &["top"]] {
+        let mut ferroctl = Command::new(binaries::ferroctl()?);
+        let output = ferroctl
+            .args(["--endpoints", &endpoint])
+            .args(command)
+            .output()?;
+        let said = String::from_utf8([output.stdout, output.stderr].concat())?;
+        let words = [
+            &format!("{etcd:x} runs etcd 3."),
+            "found equal",
+            "runs ferrod",
+            "last etcd has left: a delete",
+        ];
+        ensure!(words.iter().all(|words| said.contains(words)), "{said}");
+    }
+    Ok(())
 }
 
 async fn serves(cluster: &Cluster, member: usize) -> Result<()> {

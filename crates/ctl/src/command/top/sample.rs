@@ -34,6 +34,8 @@ pub(super) struct MemberRates {
     pub(super) watchers: f64,
     /// Committed entries that are not applied.
     pub(super) lag: f64,
+    /// What it says about the programs of the members, if one of them runs etcd.
+    pub(super) programs: Vec<String>,
 }
 
 impl Sample {
@@ -54,7 +56,7 @@ impl Sample {
         Sample { at, series }
     }
 
-    fn all(&self, name: &str) -> &[(String, f64)] {
+    pub(super) fn all(&self, name: &str) -> &[(String, f64)] {
         self.series.get(name).map_or(&[], Vec::as_slice)
     }
 
@@ -81,7 +83,7 @@ impl Sample {
 }
 
 /// The value of a label.
-fn label<'l>(labels: &'l str, name: &str) -> Option<&'l str> {
+pub(super) fn label<'l>(labels: &'l str, name: &str) -> Option<&'l str> {
     let (_, rest) = labels.split_once(&format!("{name}=\""))?;
     rest.split('"').next()
 }
@@ -133,6 +135,7 @@ impl MemberRates {
             db_bytes: now.sum("etcd_mvcc_db_total_size_in_use_in_bytes"),
             memory_bytes: now.sum("process_resident_memory_bytes"),
             watchers: now.sum("etcd_debugging_mvcc_watcher_total"),
+            programs: Vec::new(),
             lag: now.sum("etcd_server_proposals_committed_total")
                 - now.sum("etcd_server_proposals_applied_total"),
         }

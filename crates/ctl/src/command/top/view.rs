@@ -6,7 +6,7 @@ use ratatui::buffer::Buffer;
 use ratatui::layout::{Alignment, Constraint, Layout, Rect};
 use ratatui::style::{Style, Stylize};
 use ratatui::text::{Line, Span};
-use ratatui::widgets::{Cell, Row, Table, Widget};
+use ratatui::widgets::{Cell, Paragraph, Row, Table, Widget, Wrap};
 
 use super::callers::CallerRates;
 use super::sample::MemberRates;
@@ -43,12 +43,26 @@ pub(super) fn draw(
     let height = u16::try_from(members.len())
         .unwrap_or(u16::MAX)
         .saturating_add(2);
+    let programs = members.iter().map(|member| &member.programs[..]);
+    let programs = { programs }
+        .find(|lines| !lines.is_empty())
+        .unwrap_or_default();
+    // The last line may take two, and an empty one follows.
+    let programs_height = if programs.is_empty() {
+        0
+    } else {
+        programs.len() + 2
+    };
     let parts = [
         Constraint::Length(height),
+        Constraint::Length(u16::try_from(programs_height).unwrap_or(u16::MAX)),
         Constraint::Fill(1),
         Constraint::Length(1),
     ];
-    let [top, middle, bottom] = Layout::vertical(parts).areas(area);
+    let [top, below, middle, bottom] = Layout::vertical(parts).areas(area);
+    Paragraph::new(programs.join("\n"))
+        .wrap(Wrap { trim: true })
+        .render(below, buffer);
     let mut left = area.width.saturating_sub(NAME_WIDTH);
     let columns = COLUMNS.iter().take_while(|(_, width)| {
         let fits = left > *width;
