@@ -65,7 +65,25 @@ pub fn is_counted_for_administrators(ferrod: &Path, ferroctl: &Path) -> Result<(
         let text = ctl(&["top", &down])?;
         let missing = format!("No callers from {}.", stopped.setup(0).endpoint());
         ensure!(text.contains(&missing) && !text.contains("quit"), "{text}");
-        ensure!(ctl(&["top", "-w=json"]).is_err());
+        // Another format, from a flag or from the environment, only earns a warning.
+        let top = || {
+            let mut top = std::process::Command::new(ferroctl);
+            top.args([&endpoint, "top"]);
+            top
+        };
+        for top in [top().arg("-w=json"), top().env("ETCDCTL_WRITE_OUT", "json")] {
+            let output = top.output()?;
+            let [table, errors] =
+                [&output.stdout, &output.stderr].map(|o| String::from_utf8_lossy(o));
+            ensure!(
+                output.status.success() && table.contains("leader"),
+                "{errors}"
+            );
+            ensure!(
+                errors.starts_with("Warning: top only draws tables"),
+                "{errors}"
+            );
+        }
         ensure!(ctl(&["usage", "--hex", "/registry/"])?.contains(r"\x2f\x1b\x5b"));
         let text = ctl(&["usage", "/registry/"])?;
         ensure!(

@@ -41,15 +41,12 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
     if !args.words.is_empty() {
         return Err(Error::bad_arguments("top takes no arguments"));
     }
-    if !matches!(
-        session.offline_style()?.format,
-        Format::Simple | Format::Table
-    ) {
-        let text =
-            "top only draws tables; for other formats, see usage --callers and endpoint status";
-        return Err(Error::bad_arguments(text));
-    }
     let settings = Arc::new(session.settings(&[])?.discovered().await?);
+    if !matches!(settings.style.format, Format::Simple | Format::Table) {
+        session.terminal.complain(
+            "Warning: top only draws tables; for other formats, see usage --callers and endpoint status\n",
+        )?;
+    }
     let endpoints = endpoints(&settings, args.cluster || settings.cluster).await?;
     let mut members = Members {
         last: endpoints.iter().map(|_| None).collect(),
