@@ -27,7 +27,7 @@ pub(crate) use base::read_base;
 pub(crate) use chain::{Chain, Link};
 
 use crate::backend::SideFiles;
-use crate::index::{Index, KeyRecord, RowFacts, common};
+use crate::index::{KeyRecord, RowFacts, common};
 use crate::row::{put_varint, read_bytes, read_varint};
 
 const MAGIC: &[u8; 8] = b"ferrodIX";
@@ -35,12 +35,15 @@ const VERSION: u64 = 1;
 /// A block ends after the key with which it reaches this size.
 const BLOCK_BYTES: usize = 256 << 10;
 
-/// Writes the records of `index` that belong to `link`.
+/// Takes a key, its records in a checkpoint, and the facts of the last one.
+pub(crate) type KeyVisitor<'v> = dyn FnMut(&[u8], &[KeyRecord], RowFacts) -> io::Result<()> + 'v;
+
+/// Writes the checkpoint `link`, whose keys `walk` visits in order.
 pub(crate) fn write(
     files: &dyn SideFiles,
     link: Link,
-    index: &Index,
     compacted: i64,
+    mut walk: impl FnMut(&mut KeyVisitor<'_>) -> io::Result<()>,
 ) -> io::Result<()> {
     files.write(&link.name(), &mut |file| {
         file.write_all(MAGIC)?;
@@ -50,7 +53,7 @@ pub(crate) fn write(
         }
         write_block(file, &mut block, &mut checksum)?;
         let (mut last_key, mut last_lease) = (Vec::new(), 0);
-        index.changed(link.after, |key, records, facts| {
+        walk(&mut |key, records, facts| {
             if block.len() >= BLOCK_BYTES {
                 write_block(file, &mut block, &mut checksum)?;
             }
@@ -64,7 +67,7 @@ pub(crate) fn write(
             put_varint(&mut block, (facts.lease ^ last_lease).cast_unsigned());
             key.clone_into(&mut last_key);
             last_lease = facts.lease;
-            io::Result::Ok(())
+            Ok(())
         })?;
         if !block.is_empty() {
             write_block(file, &mut block, &mut checksum)?;

@@ -32,7 +32,7 @@ use load::Loaded;
 use small_rows::SmallRows;
 
 use crate::options::KeySpaceOptions;
-use crate::view::FlushSignal;
+use crate::view::{FlushSignal, Untrimmed};
 
 /// The key space, which belongs to the thread that applies entries.
 ///
@@ -164,6 +164,7 @@ impl KeySpace {
             gate: Mutex::default(),
             pauses: Pauses::default(),
             hashes: CompactionHashes::default(),
+            untrimmed: Untrimmed::default(),
             signal: Arc::downgrade(&signal),
         });
         let flusher = Flusher::new(
@@ -301,6 +302,11 @@ impl KeySpace {
             });
         }
         let view = Arc::new(self.view());
+        let compaction = self.compactor.take_new();
+        if let Some(span) = compaction {
+            // Before the checkpointer can see the compaction, and give up on its checkpoints.
+            self.channel.shared.untrimmed.offer(&view, span);
+        }
         let before = self.channel.shared.current.swap(view.clone());
         assert!(
             view.revision() >= before.revision() && view.compacted() >= before.compacted(),
@@ -311,7 +317,7 @@ impl KeySpace {
             "only the past is compacted"
         );
         drop(before);
-        if let Some(span) = self.compactor.take_new() {
+        if let Some(span) = compaction {
             self.channel.shared.announce_compaction(&view, span);
         }
         self.read_txn = Lazy::default();

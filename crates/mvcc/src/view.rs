@@ -1,6 +1,7 @@
 //! The published state. It never changes, so any thread can read it without a lock.
 
 pub(crate) mod hashes;
+mod untrimmed;
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
@@ -17,6 +18,7 @@ use crate::overlay::Overlay;
 use crate::pause::{PauseId, Pauses};
 use crate::{EntryId, Error, KeyRange};
 use hashes::CompactionHashes;
+pub(crate) use untrimmed::Untrimmed;
 
 /// The key space after a batch of applied entries.
 ///
@@ -250,6 +252,7 @@ pub(crate) struct SharedState {
     pub(crate) gate: Mutex<()>,
     pub(crate) pauses: Pauses,
     pub(crate) hashes: CompactionHashes,
+    pub(crate) untrimmed: Untrimmed,
     /// Wakes the flusher. Weak, so that the flusher ends with the key space and does not wait for
     /// the last reader.
     pub(crate) signal: Weak<Sender<FlushSignal>>,

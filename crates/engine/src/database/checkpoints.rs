@@ -14,7 +14,8 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// After a checkpoint, the pause is this many times as long as it has taken, up to the limit.
 const PAUSE_FACTOR: u32 = 50;
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// Deltas go on during a longer pause: a compaction beyond the newest one makes all of them useless.
+/// Deltas go on during a longer pause: after a compaction beyond the newest one, a start needs the
+/// next.
 const DELTA_PAUSE_MAX: Duration = Duration::from_secs(3);
 
 /// Writes checkpoints once the level of the cluster allows them, after each `bytes` of rows. Runs

@@ -83,20 +83,33 @@ impl Index {
 
     /// Visits the keys that have changed after the main revision `after`, in order, with their
     /// records since then and the facts of the last one. Skips subtrees without such a change.
+    ///
+    /// Begins at the key `from`, and stops after `keys_max` keys. Returns the key at which to
+    /// continue, `None` at the end.
     pub(crate) fn changed<E>(
         &self,
         after: i64,
+        from: &[u8],
+        mut keys_max: usize,
         mut visit: impl FnMut(&[u8], &[KeyRecord], RowFacts) -> Result<(), E>,
-    ) -> Result<(), E> {
-        let (mut nodes, mut records, mut buffer) = (vec![&self.root], Vec::new(), Vec::new());
-        while let Some(node) = nodes.pop() {
+    ) -> Result<Option<Vec<u8>>, E> {
+        let (low, high) = (Some(from), None);
+        let mut nodes = vec![(&self.root, Bounds { low, high })];
+        let (mut records, mut buffer) = (Vec::new(), Vec::new());
+        while let Some((node, bounds)) = nodes.pop() {
             match node {
                 Node::Branch(branch) => {
-                    let changed = branch.children.iter().filter(|child| child.newest > after);
-                    nodes.extend(changed.rev().map(|child| &child.node));
+                    let children = bounds.children(branch).rev();
+                    let changed = children.filter(|(child, _)| child.newest > after);
+                    nodes.extend(changed.map(|(child, inner)| (&child.node, inner)));
                 }
                 Node::Leaf(leaf) => {
-                    for place in (0..leaf.len()).filter(|&place| leaf.newest(place).main > after) {
+                    let places = bounds.places(leaf);
+                    for place in places.filter(|&place| leaf.newest(place).main > after) {
+                        if keys_max == 0 {
+                            return Ok(Some(leaf.keys.get(place).to_vec()));
+                        }
+                        keys_max -= 1;
                         records.clear();
                         records.extend(leaf.records(place).filter(|record| record.main > after));
                         let key = leaf.keys.get(place).joined(&mut buffer);
@@ -105,7 +118,7 @@ impl Index {
                 }
             }
         }
-        Ok(())
+        Ok(None)
     }
 }
 

@@ -158,8 +158,26 @@ fn a_key_whose_tombstone_was_compacted_after_the_checkpoint_stays_deleted() {
     store.space.compact(store.space.revision()).unwrap();
     store.settle();
     assert!(!store.restarted().space.has_resumed().unwrap());
+    // The delta has the tombstone, although the index no longer does.
+    assert!(store.checkpointer.step_without_base().unwrap());
+    assert_eq!(store.files()[2..], ["index-106-109"]);
+    assert!(store.restarted().space.has_resumed().unwrap());
+}
+
+#[test]
+fn two_compactions_beyond_the_checkpoints_need_a_base() {
+    let mut store = Store::filled();
+    for key in [3, 4] {
+        let mut txn = store.space.write();
+        txn.delete_range(KeyRange::Single(&[key]), false).unwrap();
+        txn.commit();
+        store.put(200..201);
+        store.space.compact(store.space.revision()).unwrap();
+        store.settle();
+    }
+    assert!(!store.checkpointer.step_without_base().unwrap());
     assert!(store.checkpointer.step().unwrap());
-    assert_eq!(store.files(), ["index-0-109"]);
+    assert_eq!(store.files(), ["index-0-111"]);
     assert!(store.restarted().space.has_resumed().unwrap());
 }
 
@@ -171,10 +189,13 @@ fn a_checkpoint_waits_until_its_rows_are_durable() {
         txn.put(b"unflushed", b"", 0);
         txn.commit();
     }
-    store.space.publish(EntryId { index: 99, term: 1 });
+    let planned = Arc::downgrade(&store.space.publish(EntryId { index: 99, term: 1 }));
     assert!(!store.checkpointer.step().unwrap());
-    store.flusher.flush().unwrap();
+    store.put(0..3);
+    assert_eq!(planned.strong_count(), 0, "it waits without a view");
     assert!(store.checkpointer.step().unwrap());
+    assert_eq!(store.files()[2..], ["index-106-112"]);
+    assert!(store.restarted().space.has_resumed().unwrap());
 }
 
 /// Several threads build the index from a large base, and visit the keys of leases.
@@ -217,7 +238,7 @@ fn deltas_go_on_while_no_base_is_wanted() {
         store.files(),
         ["index-0-101", "index-101-201", "index-201-251"]
     );
-    store.put(250..255);
+    // Long deltas are replaced even if nothing more is written.
     assert!(store.checkpointer.step().unwrap());
-    assert_eq!(store.files(), ["index-0-256"]);
+    assert_eq!(store.files(), ["index-0-251"]);
 }
