@@ -64,6 +64,7 @@ impl Branch {
 
     pub(crate) fn insert(&mut self, i: usize, separator: &[u8], child: Child) {
         self.separators = self.separators.inserted(i - 1, separator);
+        super::reserve(&mut self.children, 1, 1);
         self.children.insert(i, child);
     }
 

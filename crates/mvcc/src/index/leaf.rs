@@ -156,6 +156,9 @@ impl Leaf {
             newest: record,
             checksum: facts.checksum,
         });
+        if facts.lease != 0 {
+            self.leases.make_room(keys_max);
+        }
         self.set_lease(self.len() - 1, facts.lease);
     }
 

@@ -24,8 +24,7 @@ impl<T: Clone> Sparse<T> {
         T: Default,
     {
         let at = self.search(place).unwrap_or_else(|at| {
-            let spare = (self.list.len() / 2).max(4);
-            super::reserve(&mut self.list, 1, spare);
+            super::reserve(&mut self.list, 1, 4);
             self.list.insert(at, (narrow(place), T::default()));
             at
         });
@@ -73,6 +72,11 @@ impl<T: Clone> Sparse<T> {
         Self {
             list: self.list.iter().cloned().chain(moved).collect(),
         }
+    }
+
+    /// Makes room for this many values in all.
+    pub(crate) fn make_room(&mut self, len: usize) {
+        self.list.reserve_exact(len.saturating_sub(self.list.len()));
     }
 
     pub(crate) fn shrink(&mut self) {
