@@ -14,7 +14,7 @@ use crate::backend::{Op, Room, WriteBatch};
 use crate::flush_channel::{Flushed, SmallRow, ToFlusher};
 use crate::meta::{CONSISTENT_INDEX, FINISHED_COMPACTION, TERM, compaction_row, number_row};
 use crate::options::KeySpaceOptions;
-use crate::stored_row::compress;
+use crate::stored_row::compress_summed;
 use crate::view::{SharedState, View};
 use crate::{Bucket, Error};
 use deletes::Deletes;
@@ -295,9 +295,11 @@ impl Flusher {
         // On a full disk the format may not be raised yet. Then the rows stay plain.
         let allowed = LazyCell::new(|| self.shared.backend.allow_compressed().is_ok());
         view.overlay
-            .visit(self.revision + 1, view.revision, |key, encoded| {
+            .visit(self.revision + 1, view.revision, |key, row| {
+                let encoded = &row.encoded;
                 bytes += encoded.len();
-                let compressed = compresses.then(|| compress(encoded)).flatten();
+                let compress = || compress_summed(encoded, || row.checksum);
+                let compressed = compresses.then(compress).flatten();
                 ops.push(Op::Append {
                     bucket: Bucket::Key,
                     key: key.encode(),

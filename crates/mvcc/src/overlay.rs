@@ -23,6 +23,8 @@ pub(crate) struct Overlay {
 pub(crate) struct OverlayRow {
     pub(crate) tombstone: bool,
     pub(crate) encoded: Bytes,
+    /// CRC-32C of `encoded`.
+    pub(crate) checksum: u32,
 }
 
 /// The rows of one main revision, in the order of `sub`. Usually there is only one.
@@ -73,7 +75,7 @@ impl Overlay {
     }
 
     /// Visits the rows of the main revisions `low..=high`, all of which must be in the queue.
-    pub(crate) fn visit(&self, low: i64, high: i64, mut visit: impl FnMut(RecordKey, &Bytes)) {
+    pub(crate) fn visit(&self, low: i64, high: i64, mut visit: impl FnMut(RecordKey, &OverlayRow)) {
         for main in low..=high {
             let rows = self
                 .at(main)
@@ -85,7 +87,7 @@ impl Overlay {
                         revision,
                         tombstone: row.tombstone,
                     },
-                    &row.encoded,
+                    row,
                 );
             }
         }
@@ -185,6 +187,7 @@ mod tests {
         OverlayRow {
             tombstone: byte.is_multiple_of(2),
             encoded: vec![byte; len].into(),
+            checksum: 0,
         }
     }
 

@@ -143,6 +143,11 @@ pub(crate) fn plain<'b>(stored: &'b [u8], buffer: &'b mut Vec<u8>) -> Result<&'b
 
 /// Compresses a plain row, if that is worth it.
 pub(crate) fn compress(plain: &[u8]) -> Option<Bytes> {
+    compress_summed(plain, || crc32c::crc32c(plain))
+}
+
+/// Like [`compress`], for a caller that knows the CRC-32C of the row.
+pub(crate) fn compress_summed(plain: &[u8], checksum: impl FnOnce() -> u32) -> Option<Bytes> {
     if plain.len() < VALUE_BYTES_MIN {
         return None;
     }
@@ -163,7 +168,7 @@ pub(crate) fn compress(plain: &[u8]) -> Option<Bytes> {
         && plain.ends_with(&stored[before..]);
     stored.clear();
     stored.push(COMPRESSED);
-    stored.extend_from_slice(&crc32c::crc32c(plain).to_le_bytes());
+    stored.extend_from_slice(&checksum().to_le_bytes());
     put_varint(&mut stored, value.len() as u64);
     put_varint(&mut stored, head.encoded_len() as u64);
     head.encode(&mut stored);

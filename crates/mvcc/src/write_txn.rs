@@ -23,6 +23,8 @@ use crate::{Error, KeyRange, KeySpace, RangeResult, Revision, WorkLimit};
 pub struct WriteTxn<'s> {
     space: &'s mut KeySpace,
     changes: Vec<Change>,
+    /// The CRC-32C of the row of each change.
+    checksums: Vec<u32>,
     /// For each change that has replaced a row with a lease: its place, and that lease.
     replaced_leases: Vec<(usize, i64)>,
     scratch: Vec<u8>,
@@ -54,6 +56,7 @@ impl<'s> WriteTxn<'s> {
         Self {
             space,
             changes: Vec::new(),
+            checksums: Vec::new(),
             replaced_leases: Vec::new(),
             scratch: Vec::new(),
         }
@@ -197,7 +200,7 @@ impl<'s> WriteTxn<'s> {
     pub fn commit(mut self) -> Changes {
         let list = std::mem::take(&mut self.changes);
         if !list.is_empty() {
-            let rows: OverlayRows = list.iter().map(overlay_row).collect();
+            let rows: OverlayRows = list.iter().zip(&self.checksums).map(overlay_row).collect();
             self.space
                 .add_unflushed_bytes(list.iter().map(|change| change.row.len()).sum());
             self.space.revision += 1;
@@ -231,6 +234,7 @@ impl<'s> WriteTxn<'s> {
                 lease,
             });
             let checksum = crc32c::crc32c(&row);
+            self.checksums.push(checksum);
             (record.of_length(row.len()), RowFacts { checksum, lease })
         });
         self.changes.push(Change {
@@ -283,10 +287,11 @@ impl Drop for WriteTxn<'_> {
     }
 }
 
-fn overlay_row(change: &Change) -> OverlayRow {
+fn overlay_row((change, &checksum): (&Change, &u32)) -> OverlayRow {
     OverlayRow {
         tombstone: change.kind == ChangeKind::Delete,
         encoded: change.row.clone(),
+        checksum,
     }
 }
 

@@ -187,7 +187,7 @@ impl Reader {
         if view.flushed < high {
             view.overlay.visit(view.flushed + 1, high, |key, row| {
                 if result.is_ok() {
-                    result = add_row(rule, key, &key.encode(), row, digest);
+                    result = add_row(rule, key, &key.encode(), &row.encoded, digest);
                 }
             });
         }
