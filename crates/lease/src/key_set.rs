@@ -35,6 +35,11 @@ impl Chunk {
     fn first(&self) -> &[u8] {
         split_entry(&self.0).expect("a chunk has a key").1
     }
+
+    /// Whether it is a single long key.
+    fn is_long(&self) -> bool {
+        self.first().len() > CHUNK_BYTES
+    }
 }
 
 impl Borrow<[u8]> for Chunk {
@@ -100,9 +105,21 @@ impl KeySet {
         last.or_else(|| self.chunks.first())
     }
 
+    /// Returns the chunk to rewrite for a key; `None` if it gets a new one. This is never the chunk
+    /// of another, long key.
+    fn chunk_to_change(&self, key: &[u8]) -> Option<&Chunk> {
+        let chunk = self.chunk_of(key)?;
+        if !chunk.is_long() || chunk.first() == key {
+            return Some(chunk);
+        }
+        let above = (Bound::Excluded(key), Bound::Unbounded);
+        let next = self.chunks.range::<[u8], _>(above).next();
+        next.filter(|next| !next.is_long())
+    }
+
     /// Writes the chunk of a key anew, with the key or without it. Returns whether that differs.
     fn rewrite(&mut self, key: &[u8], with_key: bool) -> bool {
-        let chunk = self.chunk_of(key);
+        let chunk = self.chunk_to_change(key);
         let old = chunk.map_or(&[][..], |chunk| &chunk.0);
         let mut reader = ChunkReader::new(old);
         let bytes = old.len() + key.len();
@@ -335,8 +352,11 @@ mod tests {
     fn a_long_key_is_alone_in_its_chunk() {
         let mut set = KeySet::default();
         set.insert(&vec![b'm'; 100_000]);
-        for number in 0..2000 {
+        let place = |set: &KeySet| set.chunk_of(b"n").map(|chunk| chunk.0.as_ptr());
+        let first_place = place(&set);
+        for number in (0..2000).rev() {
             set.insert(format!("{}{number:04}", ["a", "z"][number % 2]).as_bytes());
+            assert_eq!(place(&set), first_place, "it was copied");
         }
         let mut sizes: Vec<_> = set.chunks.iter().map(|chunk| chunk.0.len()).collect();
         sizes.sort_unstable();

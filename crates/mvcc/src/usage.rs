@@ -47,15 +47,16 @@ impl View {
         let (mut low, high, len) = (Some(prefix.to_vec()), end_of(prefix), prefix.len());
         std::iter::from_fn(move || {
             let rest = range(low.as_deref()?, high.as_deref());
-            let mut key = self.index.first_key(rest)?.to_vec();
+            let first = self.index.first_key(rest)?;
             // A slash at the beginning of a key belongs to its first name.
-            let mut rest = key.iter().skip(len.max(1));
-            let Some(slash) = rest.position(|byte| *byte == b'/') else {
+            let mut rest = first.bytes().skip(len.max(1));
+            let Some(slash) = rest.position(|byte| byte == b'/') else {
+                let key = first.to_vec();
                 low = Some([&key[..], &[0]].concat());
                 let usage = self.usage(KeyRange::Single(&key));
                 return Some((key, usage));
             };
-            key.truncate(len.max(1) + slash + 1);
+            let key: Vec<u8> = first.bytes().take(len.max(1) + slash + 1).collect();
             low = end_of(&key);
             let usage = self.usage_below(&key);
             Some((key, usage))

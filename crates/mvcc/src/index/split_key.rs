@@ -43,7 +43,7 @@ impl<'k> SplitKey<'k> {
         out.extend_from_slice(&self.rest[start.saturating_sub(self.prefix.len())..]);
     }
 
-    pub(super) fn bytes(self) -> impl Iterator<Item = u8> {
+    pub(crate) fn bytes(self) -> impl Iterator<Item = u8> {
         self.prefix.iter().chain(self.rest).copied()
     }
 

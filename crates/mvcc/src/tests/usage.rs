@@ -44,3 +44,15 @@ fn the_children_of_a_prefix_have_their_keys_and_their_history() {
     let after = children(&mut space);
     assert_eq!(after, ["/r/hot 1 [1, 0]", &before[1], r"/r/\xff/ 0 [0, 0]"]);
 }
+
+#[test]
+fn the_name_of_a_child_is_no_copy_of_its_first_key() {
+    let loaded = KeySpace::load(Arc::new(Memory::new()), KeySpaceOptions::default());
+    let (mut space, _flusher) = loaded.unwrap();
+    let mut txn = space.write();
+    txn.put(&[&b"/r/long/"[..], &[b'k'; 10_000]].concat(), b"", 0);
+    txn.commit();
+    let view = space.publish(EntryId { index: 1, term: 1 });
+    let (name, _) = view.usage_by_child(b"/r/").next().unwrap();
+    assert!(name == b"/r/long/" && name.capacity() < 100);
+}
