@@ -360,7 +360,7 @@ fn members_without_entries_in_memory_agree_under_faults() {
         .map(|seed| run(seed, &[1, 2, 3], Some(300)))
         .collect();
     let installs: usize = histories.iter().map(|history| history.installs).sum();
-    assert!(installs > 50, "{installs}");
+    assert!(installs > 66, "{installs}");
 }
 
 ///

@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use super::*;
+use crate::events::NodeEvent;
 
 type Handles = Arc<OnceLock<BTreeMap<MemberId, NodeHandle>>>;
 
@@ -20,7 +21,7 @@ thread_local! {
     static PANICS: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Proposals of which at least one finds the node thread asleep.
+/// Events of which at least one finds the node thread asleep.
 const ATTEMPTS: usize = 10_000;
 /// The state machine fails on this payload.
 const BROKEN: &[u8] = b"broken";
@@ -38,8 +39,20 @@ impl Transport for Local {
     }
 }
 
+/// Reports the name of the thread whose step has failed.
+struct FailedOn(mpsc::Sender<Option<String>>);
+
+impl Observer for FailedOn {
+    fn dropped(&self, _: Vec<ProposalId>, _: DropReason) {}
+
+    fn failed(&self, _: &Error) {
+        let _ = self.0.send(std::thread::current().name().map(String::from));
+    }
+}
+
 struct Cluster {
     members: BTreeMap<MemberId, (Node<Machine>, mpsc::Receiver<Bytes>)>,
+    failed_on: mpsc::Receiver<Option<String>>,
 }
 
 type Start = fn(NodeParts<Machine, Local>) -> Result<Node<Machine>, Error>;
@@ -49,6 +62,7 @@ fn start_cluster(start: Start) -> Cluster {
     let initial = ids.map(|id| add(id, ConfChangeKind::AddVoter, ""));
     let handles = Handles::default();
     let mut members = BTreeMap::new();
+    let (report, failed_on) = mpsc::channel();
     for member in ids {
         let disk = SimDisk::new(member.0);
         let identity = Identity {
@@ -63,7 +77,6 @@ fn start_cluster(start: Start) -> Cluster {
         drop(DurableLog::create(disk.clone(), dir, options, identity, &initial).unwrap());
         let (log, opened) = DurableLog::open(disk, dir, options, Some(identity)).unwrap();
         let (applied, results) = mpsc::channel();
-        let (report, _) = mpsc::channel();
         let node = start(NodeParts {
             config: NodeConfig::new(member, 1, 1),
             timing: Timing {
@@ -79,7 +92,7 @@ fn start_cluster(start: Start) -> Cluster {
                 fails_on: Some(Bytes::from_static(BROKEN)),
             },
             transport: Local(handles.clone()),
-            observer: Arc::new(Watch(report)),
+            observer: Arc::new(FailedOn(report.clone())),
             clock: Arc::new(RealClock::new()),
         });
         members.insert(member, (node.unwrap(), results));
@@ -89,7 +102,7 @@ fn start_cluster(start: Start) -> Cluster {
         .map(|(id, (node, _))| (*id, node.handle().clone()))
         .collect();
     handles.set(all).unwrap_or_else(|_| panic!("set once"));
-    Cluster { members }
+    Cluster { members, failed_on }
 }
 
 impl Cluster {
@@ -176,6 +189,25 @@ fn a_member_stops_when_a_step_of_a_caller_panics() {
 
 #[test]
 fn a_failure_in_the_step_of_another_thread_stops_the_member() {
+    let has_failed_elsewhere = (0..ATTEMPTS).any(|_| {
+        let mut cluster = start_cluster(Node::start_combining);
+        let leader = cluster.leader();
+        cluster.propose(leader, &Bytes::from_static(b"first"));
+        // Only this member fails, so the report is its own.
+        let error = Error::StateMachine("broken".into());
+        let events = cluster.handle(leader).events();
+        assert!(events.send_or_step(NodeEvent::Failed(error)).is_ok());
+        let failed_on = cluster.failed_on.recv().unwrap();
+        assert!(cluster.handle(leader).is_stopped());
+        let (node, _) = cluster.members.remove(&leader).unwrap();
+        assert!(matches!(node.stop(), Err(Error::StateMachine(_))));
+        failed_on.as_deref() == std::thread::current().name()
+    });
+    assert!(has_failed_elsewhere);
+}
+
+#[test]
+fn a_failure_of_the_state_machine_stops_a_member_that_shares_its_steps() {
     let cluster = start_cluster(Node::start_combining);
     let leader = cluster.leader();
     cluster.propose(leader, &Bytes::from_static(b"first"));
