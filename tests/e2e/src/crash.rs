@@ -9,6 +9,7 @@
 pub mod failpoints;
 mod history;
 mod ledger;
+pub mod shrink;
 mod workload;
 
 use std::path::PathBuf;

@@ -53,6 +53,7 @@ const END_TO_END: &[(&str, &[EndToEnd])] = &[
             ("data from etcd", "from-etcd --seeds=50"),
             ("data from etcd 3.5", "from-etcd --seeds=10 --from-3-5"),
             ("damage", "damage"),
+            ("kills while shrinking", "shrink-kills"),
         ],
     ),
     ("kills", &[("kills", "crash --rounds=3000")]),

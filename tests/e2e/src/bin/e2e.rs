@@ -28,6 +28,8 @@ enum Suite {
     Crash(crash::Options),
     /// A member dies once at each of its failpoints and loses nothing
     Failpoints(crash::failpoints::Options),
+    /// A member dies at each call to the disk while it shrinks its file, and loses nothing
+    ShrinkKills,
     /// Members that die, stand still and lose each other, judged by what their clients were told
     Cluster(cluster::Options),
     /// All members lose their data, and a backup brings everything back, by the commands of an
@@ -121,6 +123,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::Differential(options) => differential::run(&options),
         Suite::Crash(options) => crash::run(&options),
         Suite::Failpoints(options) => crash::failpoints::run(&options),
+        Suite::ShrinkKills => crash::shrink::run(),
         Suite::Cluster(options) => cluster::run(&options),
         Suite::Backups(options) => backups::run(&options),
         Suite::Drill(options) => drill::run(&options),
