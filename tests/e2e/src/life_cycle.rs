@@ -118,8 +118,13 @@ pub fn replay(program: &Program, steps: &str) -> Result<()> {
 }
 
 fn live(program: &Program, steps: &[Step]) -> Result<()> {
+    // With a small quota, little free space is worth a copy. Other sequences have the default.
+    let program = match steps.iter().any(|step| step.operation == Operation::Shrink) {
+        true => program.clone().flag("--quota-backend-bytes=16777216"),
+        false => program.clone(),
+    };
     run_test(async |folder| {
-        let mut operator = Operator::begin(program, folder, Shape::FIRST.members).await?;
+        let mut operator = Operator::begin(&program, folder, Shape::FIRST.members).await?;
         for (number, step) in steps.iter().enumerate() {
             let done = operator.take(*step).await;
             done.with_context(|| format!("step {number}, {step}"))?;

@@ -198,14 +198,13 @@ impl Model {
         Ok(())
     }
 
-    /// Writes a large value to the database and deletes it there again, with the whole history.
-    pub(super) async fn leave_free_space(&mut self, client: &Client) -> Result<()> {
+    /// Writes a large value and replaces it, so that the next compaction leaves free space.
+    pub(super) async fn overwrite_large_value(&mut self, client: &Client) -> Result<()> {
         let mut value = vec![0; 1 << 20];
         fastrand::Rng::with_seed(1).fill(&mut value);
         let key = Bytes::from("key-0");
         self.put_value(client, key.clone(), value.into(), 0).await?;
-        self.put(client, key, None).await?;
-        self.compact(client).await
+        self.put(client, key, None).await.map(drop)
     }
 
     /// Compacts the whole history.

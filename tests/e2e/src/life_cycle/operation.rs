@@ -90,7 +90,8 @@ impl Operation {
 
     /// Whether other clients write and watch meanwhile. They do not if acknowledged writes may be
     /// lost, if their way of logging in changes, or if the model must know the state at a moment.
-    /// An upgrade has its own, from the time when the old release serves.
+    /// An upgrade has its own, from the time when the old release serves, and so has a shrink, once
+    /// its large value is written.
     pub(super) fn has_bystanders(self) -> bool {
         use Operation as O;
         !matches!(

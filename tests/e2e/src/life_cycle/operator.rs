@@ -45,8 +45,6 @@ impl Operator {
             // A variable, because earlier releases refuse the flag.
             .variable("ETCD_INDEX_CHECKPOINT_BYTES", "1000")
             .variable("ETCD_AUTO_DEFRAG_DELAY", "200ms")
-            // With a small quota, little free space is worth a copy.
-            .flag("--quota-backend-bytes=16777216")
             .flag("--bcrypt-cost=4")
             .behind_proxy();
         let (certificates, program) = PeerCertificates::new(&folder.join("certificates"), program)?;
@@ -185,9 +183,12 @@ impl Operator {
         let (client, setup) = (self.client(member).await?, self.cluster.setup(member));
         let copies = || setup.log().matches("finished defragmenting").count();
         let before = copies();
-        self.model.leave_free_space(&client).await?;
+        self.model.overwrite_large_value(&client).await?;
+        let bystanders = self.begin_bystanders().await?;
+        self.model.compact(&client).await?;
         let shrunk = poll(PATIENCE, async || (copies() > before).then_some(()));
-        shrunk.await.context("the file has not shrunk")
+        shrunk.await.context("the file has not shrunk")?;
+        self.end_bystanders(bystanders).await
     }
 
     pub(super) async fn client(&self, member: usize) -> Result<Client> {
