@@ -3,7 +3,7 @@
 //!
 //! The workspace is compiled twice: once for the tests, the simulator and the end-to-end suites,
 //! and once for the lints. Suites that mostly wait run in parallel with those that compute.
-//! `cargo xtask nightly` runs everything at length.
+//! `cargo xtask nightly` runs everything at length, and the suites for which there is no time here.
 
 use std::path::Path;
 use std::process::Command;
@@ -15,7 +15,27 @@ use crate::suites::{Runner, Suite, xtask};
 use crate::{check, e2e, shell};
 
 /// Seeds of the simulator. They are few, because this build is not optimised.
-const SEEDS: &str = "--seeds=0..40";
+const SEEDS: &str = "--seeds=0..12";
+
+/// The scenarios of the suite `cluster`, without those that repeat a fault at the other kind of
+/// member.
+const SCENARIOS: [&str; 15] = [
+    "leader-killed",
+    "all-killed",
+    "leader-paused",
+    "leader-unplugged",
+    "leader-alone",
+    "leader-unheard",
+    "leader-slow-disk",
+    "late",
+    "broken",
+    "follower-throttled",
+    "follower-half-open",
+    "two-of-five-killed",
+    "deaths",
+    "far-behind",
+    "leases-cut-off",
+];
 
 /// Arguments of `cargo xtask` that install the tools for these suites.
 const TOOLS: [&str; 8] = [
@@ -59,18 +79,13 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             // The command that the README recommends.
             Suite::new("cargo test --workspace", tests(root)),
             Suite::new("clippy", check::clippy(root)),
-            // `cargo xtask nightly` does this with all crates.
-            Suite::new("libraries alone", xtask(root, &["deps", "--libraries"])),
             Suite::new("simulated clusters", simulator(root)),
             // The tools are installed by now.
-            e2e("ferroctl on both", &["ferroctl"]),
+            e2e("ferroctl on ferrod", &["ferroctl", "--only-on-ferrod"]),
             e2e("backups", &["backups"]),
-            e2e("disaster drill", &["drill"]),
             e2e("failpoints", &["failpoints"]),
-            e2e("bad neighbours", &["neighbours"]),
             e2e("data from etcd", &["from-etcd"]),
             e2e("certificates", &["tls"]),
-            e2e("chains against Go", &["chains"]),
             e2e("server names", &["server-names"]),
             e2e("pods", &["pods"]),
             Suite::new("packages", packages(root)),
@@ -79,17 +94,17 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             Suite::new("install tools", xtask(root, &TOOLS)),
             Suite::new("advisories", xtask(root, &["advisories"])),
             Suite::new("records of releases", xtask(root, &["records"])),
-            e2e("differential", &["differential", "--seeds=2"]),
+            e2e("differential", &["differential"]),
             e2e("JSON gateway", &["gateway"]),
             e2e("etcdctl on ferrod", &["etcdctl"]),
             e2e("locks and mirrors", &["interop"]),
             e2e("foreign clients", &["clients"]),
-            e2e("cluster", &["cluster"]),
+            Suite::new("cluster", cluster(root)),
             e2e("failover", &["failover"]),
             e2e("members", &["members", "--members=3"]),
             e2e(
                 "life cycle",
-                &["life-cycle", "--seeds=2", "--without=upgrade"],
+                &["life-cycle", "--seeds=1", "--without=upgrade"],
             ),
             e2e("beside etcd", &["beside-etcd"]),
             e2e("dashboard", &["dashboard"]),
@@ -120,6 +135,13 @@ fn packages(root: &Path) -> Command {
         .arg("--programs")
         .arg(shell::target(root).join("debug"));
     package
+}
+
+fn cluster(root: &Path) -> Command {
+    let mut cluster = e2e::program(root);
+    let scenarios = SCENARIOS.map(|name| format!("--scenario={name}"));
+    cluster.arg("cluster").args(scenarios);
+    cluster
 }
 
 fn simulator(root: &Path) -> Command {

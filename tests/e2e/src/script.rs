@@ -34,6 +34,9 @@ pub struct Options {
     /// Shows what each command does
     #[arg(long)]
     pub verbose: bool,
+    /// Does not try ferroctl on etcd
+    #[arg(long)]
+    pub only_on_ferrod: bool,
 }
 
 /// One client on one server.
@@ -92,10 +95,9 @@ pub fn ferroctl_on_both(options: &Options) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let named = folder.path().join("etcdctl");
     std::os::unix::fs::symlink(std::path::absolute(subject)?, &named)?;
-    for (what, server) in [
-        ("ferroctl on etcd", &etcd),
-        ("ferroctl on ferrod", &ferrod_harness::binaries::ferrod()?),
-    ] {
+    let ferrod = ferrod_harness::binaries::ferrod()?;
+    let on_etcd = (!options.only_on_ferrod).then_some(("ferroctl on etcd", &etcd));
+    for (what, server) in on_etcd.into_iter().chain([("ferroctl on ferrod", &ferrod)]) {
         let wanted = Stage::start(&etcdctl, &etcd)?;
         let got = Stage::start(&named, server)?;
         let chosen = |line: &Line| !line.only_etcdctl;

@@ -64,12 +64,20 @@ fn data_of_a_newer_version_stop_a_member() {
     upgrade::newer_data::stops_the_member(FERROD.as_ref()).unwrap();
 }
 
+/// One scenario of each kind. `e2e damage` has all.
+///
 /// covers: D-02, D-03, D-06, D-18, P-KV-03, P-KV-06, P-M-02, P-M-05
 #[test]
 fn damaged_members_heal_from_the_others() {
+    let only = [
+        "a flipped bit",
+        "a wiped directory while",
+        "an older copy of one of two",
+        "a torn commit",
+    ];
     let options = damage::Options {
         subject: Some(FERROD.into()),
-        ..Default::default()
+        only: only.map(String::from).into(),
     };
     damage::run(&options).unwrap();
 }
@@ -118,6 +126,11 @@ fn members_that_hold_the_same_are_never_accused_for_long() {
 fn members_that_join_or_recover_after_a_restore_have_the_backup() {
     let steps = "auth-on:0,backup:0,restore-on-one:0,add-voter:0,add-learner:1,lose-database:0,damage-database:1,restore-on-all:0,damage-database:2";
     life_cycle::replay(&Program::new(FERROD), steps).unwrap();
+}
+
+#[test]
+fn a_file_shrinks_while_clients_write_and_watch() {
+    life_cycle::replay(&Program::new(FERROD), "shrink:0,kill-all:0").unwrap();
 }
 
 /// The odd member has no data, a raised revision, and another backup.
