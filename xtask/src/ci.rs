@@ -80,6 +80,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             Suite::new("advisories", xtask(root, &["advisories"])),
             Suite::new("records of releases", xtask(root, &["records"])),
             e2e("differential", &["differential", "--seeds=2"]),
+            e2e("same log", &["same-log", "--quick", "--requests=1000"]),
             e2e("JSON gateway", &["gateway"]),
             e2e("etcdctl on ferrod", &["etcdctl"]),
             e2e("locks and mirrors", &["interop"]),

@@ -10,11 +10,11 @@ mod answer;
 mod compare;
 mod differences;
 mod directed;
-mod generate;
-mod op;
+pub(crate) mod generate;
+pub(crate) mod op;
 mod pair;
 mod side;
-mod users;
+pub(crate) mod users;
 mod watchers;
 
 use std::path::PathBuf;

@@ -42,6 +42,7 @@ pub mod pods;
 pub mod protection;
 pub mod proxies;
 pub mod released;
+pub mod same_log;
 pub mod script;
 pub mod slow_requests;
 pub mod starting;

@@ -95,6 +95,8 @@ const END_TO_END: &[(&str, &[EndToEnd])] = &[
 /// The suites that run with each release of etcd that can be a peer.
 const MIXED: &[EndToEnd] = &[
     ("mixed clusters", "mixed"),
+    // A million with the four releases.
+    ("same log", "same-log --requests=250000"),
     ("faults with one etcd", "cluster --etcds=1 --rounds=2"),
     ("faults with two etcds", "cluster --etcds=2 --rounds=2"),
 ];

@@ -9,7 +9,7 @@ use ferrod_tests::{
     amplification, backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage,
     dashboard, differential, directories, discovery, drill, failover, from_etcd, gateway, interop,
     judges, kubernetes, life_cycle, manual, members, mixed, neighbours, operation, pods, proxies,
-    script, tls, upgrade, upkeep, users,
+    same_log, script, tls, upgrade, upkeep, users,
 };
 
 /// Whole processes against real etcd and real clients.
@@ -24,6 +24,8 @@ struct Cli {
 enum Suite {
     /// One random client on ferrod and on the real etcd, everything compared
     Differential(differential::Options),
+    /// Random requests to a cluster of an etcd and a ferrod, whose states must stay the same
+    SameLog(same_log::Options),
     /// A member killed at random moments loses nothing
     Crash(crash::Options),
     /// A member dies once at each of its failpoints and loses nothing
@@ -121,6 +123,7 @@ fn main() -> ExitCode {
 fn run(suite: Suite) -> anyhow::Result<()> {
     match suite {
         Suite::Differential(options) => differential::run(&options),
+        Suite::SameLog(options) => same_log::run(&options),
         Suite::Crash(options) => crash::run(&options),
         Suite::Failpoints(options) => crash::failpoints::run(&options),
         Suite::Cluster(options) => cluster::run(&options),

@@ -1,6 +1,7 @@
 //! The random client. Each operation follows from the seed and from the responses so far.
 
 mod range;
+mod shared_log;
 mod txn;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -16,7 +17,7 @@ use super::op::Op;
 use super::pair::{Pair, STREAMS};
 
 /// A member that does not exist: its alarms count all the same.
-const ALARMED: u64 = 123;
+pub(crate) const ALARMED: u64 = 123;
 /// Watchers that are open at the same time.
 const WATCHERS_MAX: usize = 14;
 /// A lease that outlives the run.

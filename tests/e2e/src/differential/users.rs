@@ -31,13 +31,13 @@ const ENDS: [&str; 6] = ["", "", "u/b", "u/c", "u0", "\0"];
 const LEASES: [i64; 2] = [901, 902];
 
 /// A call of any method.
-struct Call {
-    path: &'static str,
-    message: Vec<u8>,
+pub(crate) struct Call {
+    pub(crate) path: &'static str,
+    pub(crate) message: Vec<u8>,
     shown: String,
 }
 
-fn call(path: &'static str, message: impl Message + std::fmt::Debug) -> Call {
+pub(crate) fn call(path: &'static str, message: impl Message + std::fmt::Debug) -> Call {
     Call {
         path,
         shown: format!("{path} {message:?}"),
@@ -81,19 +81,19 @@ impl Server<'_> {
 
 /// The grants of each role since it was added.
 #[derive(Default)]
-struct GrantCounts(BTreeMap<String, usize>);
+pub(crate) struct GrantCounts(BTreeMap<String, usize>);
 
 impl GrantCounts {
     /// Go's sort is stable only up to this length. Beyond it, etcd mixes up permissions with the
     /// same key, see `docs/compatibility.md`.
     const MAX: usize = 12;
 
-    fn is_too_many(&self, call: &Call) -> Result<bool> {
+    pub(crate) fn is_too_many(&self, call: &Call) -> Result<bool> {
         let role = GrantCounts::granted_role(call)?;
         Ok(role.is_some_and(|role| self.0.get(&role) == Some(&GrantCounts::MAX)))
     }
 
-    fn count(&mut self, call: &Call) -> Result<()> {
+    pub(crate) fn count(&mut self, call: &Call) -> Result<()> {
         if let Some(role) = GrantCounts::granted_role(call)? {
             *self.0.entry(role).or_default() += 1;
         } else if call.path.ends_with("/RoleDelete") {
@@ -194,11 +194,11 @@ async fn disable(servers: &mut [Server<'_>; 2]) -> Result<()> {
     Ok(())
 }
 
-fn pick<T: Copy>(random: &mut Rng, from: &[T]) -> T {
+pub(crate) fn pick<T: Copy>(random: &mut Rng, from: &[T]) -> T {
     from[random.usize(..from.len())]
 }
 
-fn login(name: &str, password: &str) -> Call {
+pub(crate) fn login(name: &str, password: &str) -> Call {
     let request = AuthenticateRequest {
         name: name.to_owned(),
         password: password.to_owned(),
@@ -210,7 +210,7 @@ fn login(name: &str, password: &str) -> Call {
 }
 
 /// Enables authentication, with a user who has logged in. Some seeds never get there by chance.
-fn enabling() -> impl Iterator<Item = Call> {
+pub(crate) fn enabling() -> impl Iterator<Item = Call> {
     let add = |name: &str| {
         let request = AuthUserAddRequest {
             name: name.to_owned(),
@@ -241,7 +241,7 @@ fn enabling() -> impl Iterator<Item = Call> {
     .into_iter()
 }
 
-fn random_call(random: &mut Rng) -> Call {
+pub(crate) fn random_call(random: &mut Rng) -> Call {
     match random.u8(..100) {
         0..12 => {
             let (name, password) = (pick(random, &USERS), pick(random, &PASSWORDS));
