@@ -69,6 +69,11 @@ impl View {
         self.index.count(range, self.revision)
     }
 
+    /// Returns whether no key existed at a revision that is not compacted.
+    pub fn was_empty_at(&self, revision: i64) -> bool {
+        self.index.count(KeyRange::ALL, revision) == 0
+    }
+
     /// Returns the lease of a key, from the index; 0 if it has none or does not exist.
     pub fn lease(&self, key: &[u8]) -> i64 {
         self.index.lease(key)

@@ -123,6 +123,13 @@ impl StateMachine for Replica {
             }
             // Raft refuses this change, because it would remove the last voter.
             (Ok(_), None) => Err(ApiError::NotEnoughStarted),
+            (Err(ApiError::TooManyLearners), _) if self.is_added_by_etcd(&committed) => {
+                let limit = self.learners_max;
+                return Err(format!(
+                    "with --max-learners={limit}, this member refuses its own addition: start it with the limit of the others"
+                )
+                .into());
+            }
             (Err(refusal), _) => Err(refusal),
         };
         self.publish(applied, BatchResults::default());
@@ -243,6 +250,12 @@ impl Replica {
         let wanted = with_own_limit(wanted, self.parts.store.level(), self.learners_max);
         self.parts.store.check_member_change(&wanted)?;
         Ok(wanted)
+    }
+
+    /// Whether an entry adds this member, and leaves the limit of learners to each one that applies it.
+    fn is_added_by_etcd(&self, change: &CommittedChange) -> bool {
+        let wanted = to_member_change(&change.change);
+        matches!(wanted, Some(MemberChange::Add(member)) if member.id == self.parts.member.0)
     }
 
     /// Logs a new leader, with the messages of etcd, which tools search for.

@@ -179,7 +179,7 @@ impl Probe for MemberProbe {
     }
 
     fn storage_version(&self) -> Option<String> {
-        self.engine.cluster.load().version.clone()
+        self.engine.cluster.load().storage_version()
     }
 
     async fn raft_status(&self) -> RaftStatus {

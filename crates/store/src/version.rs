@@ -59,6 +59,18 @@ impl Cluster {
         MinorVersion::parse(self.version.as_deref()?)
     }
 
+    /// Like [`Cluster::decided_version`], but `None` also for 3.0, which a new cluster has until all of
+    /// its first members have answered.
+    pub fn settled_version(&self) -> Option<MinorVersion> {
+        self.decided_version()
+            .filter(|version| version.minor > 0 || version.major > 3)
+    }
+
+    /// The version of etcd that can read a backup of this cluster.
+    pub fn storage_version(&self) -> Option<String> {
+        self.settled_version().map(MinorVersion::with_patch)
+    }
+
     /// Whether the etcds of a cluster of this version write even if a range on the top level of the
     /// transaction is refused.
     pub fn ignores_ranges_in_txns(&self) -> bool {
@@ -133,6 +145,12 @@ mod tests {
         ] {
             assert_eq!(MinorVersion::parse(text), None, "{text}");
         }
+    }
+
+    #[test]
+    fn no_storage_has_the_version_of_a_cluster_with_a_silent_first_member() {
+        assert_eq!(cluster("3.0.0", "").storage_version(), None);
+        assert_eq!(cluster("3.6.0", "").storage_version().unwrap(), "3.6.0");
     }
 
     #[test]

@@ -42,6 +42,8 @@ pub enum Scenario {
     OtherHistory,
     /// A ferrod that counts other members stops.
     OtherMembers,
+    /// A ferrod whose flags do not fit its addition says so, and joins with the right ones.
+    WrongFlags,
     /// A damaged ferrod does not recover from the others.
     Damage,
 }
@@ -94,6 +96,7 @@ pub fn run(options: &Options) -> Result<()> {
             Scenario::OtherKeys => differences::keys(&programs, folder).await,
             Scenario::OtherHistory => differences::history(&programs, folder).await,
             Scenario::OtherMembers => differences::members(&programs, folder).await,
+            Scenario::WrongFlags => differences::flags(&programs, folder).await,
             Scenario::Damage => differences::damage(&programs, folder).await,
         });
         done.with_context(|| format!("scenario {scenario:?}"))?;

@@ -7,6 +7,7 @@
 //! whole cluster, and the others can go on without it.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -192,6 +193,11 @@ impl CorruptionChecker {
     }
 
     async fn compare_compaction(&self, point: HashPoint, own: u32) {
+        // An etcd that has not applied the compaction yet computes a hash, and without any key that
+        // is another one than it keeps afterwards.
+        if self.engine.views.load().was_empty_at(point.revision) {
+            return;
+        }
         let bytes = self.engine.views.load().usage(KeyRange::ALL).bytes();
         tokio::time::sleep(Duration::from_secs(bytes / COMPACTED_BYTES_PER_SECOND)).await;
         let mut hashes = vec![(self.engine.member, Some(own))];
@@ -276,8 +282,9 @@ impl CorruptionChecker {
         ));
     }
 
-    /// Members that count other voters have other quorums.
-    async fn follow_members(&self) {
+    /// Stops this member as soon as it has other members than the etcds, because it then has other
+    /// quorums.
+    pub async fn follow_members(&self) -> Infallible {
         let (mut compared, mut has_differed) = (Roles::new(), false);
         loop {
             tokio::time::sleep(INTERVAL).await;
@@ -295,7 +302,8 @@ impl CorruptionChecker {
                 let difference = format!(
                     "it has the members {own}, and etcd has {theirs} (is --max-learners the same on all?)"
                 );
-                return self.stop_beside_etcd(&difference);
+                self.stop_beside_etcd(&difference);
+                return std::future::pending().await;
             }
         }
     }

@@ -52,7 +52,7 @@ pub(super) async fn status(call: &Call, _request: StatusRequest) -> Result<Statu
         errors,
         db_size_in_use: signed(sizes.used_bytes),
         is_learner: engine.is_learner(),
-        storage_version: cluster.version.clone().unwrap_or_default(),
+        storage_version: cluster.storage_version().unwrap_or_default(),
         db_size_quota: engine.limits.quota_shown,
         downgrade_info: Some(downgrade::info(&cluster)),
     })

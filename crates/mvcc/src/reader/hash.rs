@@ -40,7 +40,7 @@ impl<'v> Rule<'v> {
     fn new(view: &'v View, revision: i64) -> Self {
         // If no key exists at the revision, etcd's rule has no set of revisions to compare with,
         // and it includes all rows that the compaction has kept.
-        let empty = view.index.count(crate::KeyRange::ALL, revision) == 0;
+        let empty = view.was_empty_at(revision);
         let seen_at = if empty { view.compacted } else { revision };
         Self {
             view,

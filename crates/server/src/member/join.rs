@@ -85,6 +85,12 @@ async fn begin(
             "member {local} has already been bootstrapped"
         )));
     }
+    if let Some(running) = running.iter().find(|running| awaits(running, &initial)) {
+        return Err(Error::Start(format!(
+            "this member was added to the running cluster {}: start it with --initial-cluster-state=existing",
+            running.cluster
+        )));
+    }
     Ok(NewMember {
         cluster: initial.id,
         local,
@@ -97,6 +103,14 @@ async fn begin(
 fn has_started(running: &RunningCluster, local: MemberId) -> bool {
     let known = running.members.iter().find(|member| member.id == local.0);
     known.is_some_and(|member| !member.client_urls.is_empty())
+}
+
+/// Whether `member add` was called for the URLs of this member, in another cluster than it would begin.
+fn awaits(running: &RunningCluster, initial: &InitialCluster) -> bool {
+    let is_own =
+        |url: &String| MemberUrl::parse(url).is_ok_and(|url| initial.local_urls().contains(&url));
+    let is_added = |member: &Member| member.name.is_empty() && member.peer_urls.iter().any(is_own);
+    running.cluster != initial.id && running.members.iter().any(is_added)
 }
 
 async fn join(

@@ -129,6 +129,7 @@ impl<'m> RunningMember<'m> {
             let summaries = tokio::select! {
                 up = come_up(&self.opened, &self.checker, self.config, self.had_data) => up?,
                 never = level.keep_recording() => match never {},
+                never = self.checker.follow_members() => match never {},
             };
             // So the directory of a single member is marked before it has any client.
             level.check().await;

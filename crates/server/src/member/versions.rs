@@ -63,12 +63,18 @@ impl VersionMonitor {
         let mut known = self.engine.cluster.load();
         let mut checked = clock.now();
         let began = checked;
+        let mut warned = None;
         loop {
             let cluster = self.engine.cluster.load();
             if cluster.version != known.version {
                 self.log_change(&known, &cluster);
                 known = cluster.clone();
             }
+            let risk = risk(&cluster, self.highest, &self.etcd_versions());
+            if let Some(risk) = risk.filter(|_| risk != warned) {
+                tracing::warn!("{risk}");
+            }
+            warned = risk;
             if self.engine.node.status().soft.role == Role::Leader {
                 self.set_version(&cluster, clock.now() >= began + SILENCE_MAX)
                     .await;
@@ -87,9 +93,12 @@ impl VersionMonitor {
 
     /// `is_overdue`: a cluster without a version has waited long enough for its silent members.
     async fn set_version(&self, cluster: &Cluster, is_overdue: bool) {
+        // An etcd applies by the rules of its own version, and ferrod by those of the cluster's. So the
+        // flag does not hold the cluster below all of its etcds.
+        let lowest_etcd = self.etcd_versions().into_iter().min();
         let highest = match cluster.downgrade {
             Some(_) => self.own,
-            None => self.highest,
+            None => lowest_etcd.map_or(self.highest, |etcd| etcd.clamp(self.highest, self.own)),
         };
         // Members with lower versions than this one can only delay a change, so usually there is
         // nothing to ask them.
@@ -135,6 +144,14 @@ impl VersionMonitor {
         if let Err(error) = proposed {
             tracing::warn!(%error, "failed to update cluster version");
         }
+    }
+
+    /// The versions of the members that ran etcd when they were last seen.
+    fn etcd_versions(&self) -> Vec<MinorVersion> {
+        let etcds = self.engine.etcd_members().into_iter();
+        etcds
+            .filter_map(|id| MinorVersion::parse(&self.engine.program_of(id).version?))
+            .collect()
     }
 
     /// The versions of all members; `None` if one of them does not answer.
@@ -187,5 +204,48 @@ impl VersionMonitor {
                 "The server is ready to downgrade"
             );
         }
+    }
+}
+
+/// What the operator of a cluster with these etcds must know, if this member raises the version up to
+/// `highest`.
+fn risk(cluster: &Cluster, highest: MinorVersion, etcds: &[MinorVersion]) -> Option<&'static str> {
+    let version = cluster.settled_version()?;
+    if etcds.iter().any(|etcd| *etcd > version) {
+        Some(
+            "an etcd is newer than the cluster version, and may apply a transaction with a refused range differently \
+             from the other members: give all etcds the same minor version soon",
+        )
+    } else if !etcds.is_empty() && highest > version && cluster.downgrade.is_none() {
+        Some(
+            "the cluster version rises when the last etcd has left, and then this etcd cannot come back without a \
+             downgrade: to keep the way back open, start each ferrod with --max-cluster-version",
+        )
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_that_do_not_fit_together_are_worth_a_warning() {
+        let risk = |version: &str, highest, etcds: &[&str]| {
+            let cluster = Cluster {
+                version: Some(version.to_owned()),
+                ..Cluster::default()
+            };
+            let parse = |text: &&str| MinorVersion::parse(text).unwrap();
+            let etcds: Vec<_> = etcds.iter().map(parse).collect();
+            risk(&cluster, parse(&highest), &etcds).unwrap_or("none")
+        };
+        assert!(risk("3.6.0", "3.6", &["3.6.18", "3.7.5"]).contains("newer"));
+        assert!(risk("3.6.0", "3.7", &["3.6.18"]).contains("--max-cluster-version"));
+        assert_eq!(risk("3.6.0", "3.6", &["3.6.18"]), "none");
+        assert_eq!(risk("3.7.0", "3.7", &["3.7.5"]), "none");
+        assert_eq!(risk("3.0.0", "3.7", &["3.7.5"]), "none");
+        assert_eq!(risk("3.6.0", "3.7", &[]), "none");
     }
 }

@@ -8,7 +8,7 @@ use ferrod_harness::clock::poll;
 use ferrod_harness::{Cluster, PATIENCE, binaries, programs};
 use ferrod_proto::etcdserverpb::request_op::Request;
 use ferrod_proto::etcdserverpb::{
-    CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest,
+    CompactionRequest, DeleteRangeRequest, MemberRemoveRequest, PutRequest, RequestOp, TxnRequest,
 };
 
 use super::Programs;
@@ -125,6 +125,41 @@ pub(super) async fn members(programs: &Programs, folder: &Path) -> Result<()> {
     cluster.add(ETCD, true).await?;
     cluster.add(ETCD, true).await?;
     stops_alone(&mut cluster, "--max-learners").await
+}
+
+/// The ferrod is added while there is a second learner.
+pub(super) async fn flags(programs: &Programs, folder: &Path) -> Result<()> {
+    const NEW: usize = 1;
+    let etcd = programs.etcd.clone().flag("--max-learners=2");
+    let mut cluster = Cluster::start(etcd, folder, 1).await?;
+    let id = cluster.add(0, true).await?;
+    cluster.forget(NEW);
+    cluster.add(0, true).await?;
+    let mut members = cluster.client(0).await?.cluster();
+    members.member_remove(MemberRemoveRequest { id }).await?;
+    for (flag, reason) in [
+        (
+            "--initial-cluster-state=new",
+            "--initial-cluster-state=existing",
+        ),
+        (
+            "--initial-cluster-state=existing",
+            "refuses its own addition",
+        ),
+    ] {
+        cluster.configure(|member, setup| match member {
+            NEW => setup.program(programs.ferrod.clone()).flag(flag),
+            _ => setup,
+        });
+        cluster.spawn(NEW)?;
+        let ended = cluster.wait_end(NEW).await?;
+        let said = cluster.setup(NEW).log_tail(5);
+        ensure!(!ended.success() && said.contains(reason), "{ended}\n{said}");
+    }
+    cluster.configure(|_, setup| setup.flag("--max-learners=2"));
+    cluster.restart(NEW).await?;
+    ensure!(cluster.status(NEW).await?.is_learner, "it is no learner");
+    Ok(())
 }
 
 pub(super) async fn damage(programs: &Programs, folder: &Path) -> Result<()> {

@@ -126,6 +126,12 @@ async fn remove_first(cluster: &mut Cluster) -> Result<()> {
 
 /// With etcd 3.6 this shows that the version rises when the last one has left, unless the flag keeps it.
 pub(super) async fn versions(programs: &Programs, folder: &Path) -> Result<()> {
+    trial(programs, &folder.join("flag"), false).await?;
+    trial(programs, &folder.join("etcd"), true).await
+}
+
+/// `is_ended_by_etcd`: the flag stays, and an etcd 3.7 joins.
+async fn trial(programs: &Programs, folder: &Path, is_ended_by_etcd: bool) -> Result<()> {
     let mut cluster = Cluster::start(programs.etcd.clone(), folder, 1).await?;
     cluster.put(0, "before", "1").await?;
     let before = poll(PATIENCE, async || {
@@ -147,9 +153,14 @@ pub(super) async fn versions(programs: &Programs, folder: &Path) -> Result<()> {
     tokio::time::sleep(std::time::Duration::from_millis(2500)).await;
     ensure!(version(&cluster).await? == before, "the version has risen");
 
-    cluster.kill(0)?;
-    cluster.configure(|_, setup| setup.flag("--max-cluster-version="));
-    cluster.restart(0).await?;
+    match is_ended_by_etcd {
+        true => drop(add_learner(&mut cluster, &Program::etcd()?, 0).await?),
+        false => {
+            cluster.kill(0)?;
+            cluster.configure(|_, setup| setup.flag("--max-cluster-version="));
+            cluster.restart(0).await?;
+        }
+    }
     let risen = poll(PATIENCE, async || {
         version(&cluster)
             .await
