@@ -28,8 +28,8 @@ use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::AlarmMember;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_store::{
-    Alarms, Answer, ApplyResult, Effect, MemberChange, Recipient, Store, StoredConfState,
-    returns_rows,
+    Alarms, Answer, ApplyResult, ClusterLevel, Effect, MemberChange, Recipient, Store,
+    StoredConfState, returns_rows,
 };
 use ferrod_watch::EventBatch;
 
@@ -84,6 +84,7 @@ pub struct Replica {
     /// The time that the running compaction has spent on the key index.
     indexing: Option<Duration>,
     summaries: Arc<StartSummaries>,
+    began_beside_etcd: Arc<AtomicBool>,
     /// Limit of the number of learners, for entries that contain none.
     learners_max: usize,
 }
@@ -91,6 +92,7 @@ pub struct Replica {
 impl StateMachine for Replica {
     fn apply(&mut self, entries: Vec<Entry>) -> Result<(), BoxError> {
         let (began, count) = (self.parts.clock.now(), entries.len());
+        self.adopt_level();
         let mut entries = entries.into_iter();
         while let Some(last) = entries.as_slice().last() {
             self.parts.read_index.begins(last.index.0);
@@ -101,6 +103,7 @@ impl StateMachine for Replica {
     }
 
     fn check_change(&mut self, change: &CommittedChange) -> bool {
+        self.adopt_level();
         self.member_change(change).is_ok()
     }
 
@@ -120,6 +123,13 @@ impl StateMachine for Replica {
             }
             // Raft refuses this change, because it would remove the last voter.
             (Ok(_), None) => Err(ApiError::NotEnoughStarted),
+            (Err(ApiError::TooManyLearners), _) if self.is_added_by_etcd(&committed) => {
+                let limit = self.learners_max;
+                return Err(format!(
+                    "with --max-learners={limit}, this member refuses its own addition: start it with the limit of the others"
+                )
+                .into());
+            }
             (Err(refusal), _) => Err(refusal),
         };
         self.publish(applied, BatchResults::default());
@@ -195,6 +205,7 @@ impl Replica {
             leader: MemberId::NONE,
             indexing: None,
             summaries: Arc::default(),
+            began_beside_etcd: Arc::default(),
             learners_max: 1,
         }
     }
@@ -205,6 +216,24 @@ impl Replica {
         Replica {
             learners_max,
             ..self
+        }
+    }
+
+    /// Lets a cluster without a level follow etcd's rules, from the first entry after the flag is set.
+    #[must_use]
+    pub fn with_began_beside_etcd(self, began_beside_etcd: Arc<AtomicBool>) -> Replica {
+        Replica {
+            began_beside_etcd,
+            ..self
+        }
+    }
+
+    fn adopt_level(&mut self) {
+        let store = &mut self.parts.store;
+        if self.began_beside_etcd.load(Ordering::Acquire)
+            && store.cluster().level() == ClusterLevel::FIRST
+        {
+            store.adopt_level(ClusterLevel::ETCD_PEERS);
         }
     }
 
@@ -221,6 +250,12 @@ impl Replica {
         let wanted = with_own_limit(wanted, self.parts.store.level(), self.learners_max);
         self.parts.store.check_member_change(&wanted)?;
         Ok(wanted)
+    }
+
+    /// Whether an entry adds this member, and leaves the limit of learners to each one that applies it.
+    fn is_added_by_etcd(&self, change: &CommittedChange) -> bool {
+        let wanted = to_member_change(&change.change);
+        matches!(wanted, Some(MemberChange::Add(member)) if member.id == self.parts.member.0)
     }
 
     /// Logs a new leader, with the messages of etcd, which tools search for.

@@ -4,6 +4,7 @@
 //! callers. With other servers, the directories that are written most come from a watch.
 
 mod callers;
+pub(super) mod programs;
 mod sample;
 mod view;
 mod writes;
@@ -41,15 +42,12 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
     if !args.words.is_empty() {
         return Err(Error::bad_arguments("top takes no arguments"));
     }
-    if !matches!(
-        session.offline_style()?.format,
-        Format::Simple | Format::Table
-    ) {
-        let text =
-            "top only draws tables; for other formats, see usage --callers and endpoint status";
-        return Err(Error::bad_arguments(text));
-    }
     let settings = Arc::new(session.settings(&[])?.discovered().await?);
+    if !matches!(settings.style.format, Format::Simple | Format::Table) {
+        session.terminal.complain(
+            "Warning: top only draws tables; for other formats, see usage --callers and endpoint status\n",
+        )?;
+    }
     let endpoints = endpoints(&settings, args.cluster || settings.cluster).await?;
     let mut members = Members {
         last: endpoints.iter().map(|_| None).collect(),
@@ -136,7 +134,10 @@ impl Members {
         for (at, sample) in reading.join_all().await {
             let before = self.last[at].take();
             let endpoint = self.endpoints[at].clone();
-            rates.push(MemberRates::new(endpoint, before.as_ref(), &sample));
+            rates.push(MemberRates {
+                programs: sample.as_ref().map(programs::describe).unwrap_or_default(),
+                ..MemberRates::new(endpoint, before.as_ref(), &sample)
+            });
             self.last[at] = sample.ok();
         }
         rates.sort_by(|a, b| a.endpoint.cmp(&b.endpoint));

@@ -8,8 +8,8 @@ use ferrod_tests::released;
 use ferrod_tests::{
     amplification, backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage,
     dashboard, differential, directories, discovery, drill, failover, from_etcd, gateway, interop,
-    judges, kubernetes, life_cycle, manual, members, neighbours, operation, pods, proxies, script,
-    tls, upgrade, upkeep, users,
+    judges, kubernetes, life_cycle, manual, members, mixed, neighbours, operation, pods, proxies,
+    same_log, script, tls, upgrade, upkeep, users,
 };
 
 /// Whole processes against real etcd and real clients.
@@ -24,10 +24,14 @@ struct Cli {
 enum Suite {
     /// One random client on ferrod and on the real etcd, everything compared
     Differential(differential::Options),
+    /// Random requests to a cluster of an etcd and a ferrod, whose states must stay the same
+    SameLog(same_log::Options),
     /// A member killed at random moments loses nothing
     Crash(crash::Options),
     /// A member dies once at each of its failpoints and loses nothing
     Failpoints(crash::failpoints::Options),
+    /// A member dies at each call to the disk while it shrinks its file, and loses nothing
+    ShrinkKills,
     /// Members that die, stand still and lose each other, judged by what their clients were told
     Cluster(cluster::Options),
     /// All members lose their data, and a backup brings everything back, by the commands of an
@@ -41,8 +45,10 @@ enum Suite {
     Amplification(amplification::Options),
     /// The JSON gateway gives the same responses as that of etcd
     Gateway(gateway::Options),
-    /// Ferrod and etcd in one cluster say why that cannot be
+    /// Etcd stops at the directory of ferrod, and applies the entry of a level to no effect
     BesideEtcd(beside_etcd::Options),
+    /// Ferrod and real etcds in one cluster: replacement both ways, requests, and differences
+    Mixed(mixed::Options),
     /// Members whose files are damaged heal from the others
     Damage(damage::Options),
     /// The dashboard does in a real browser what people expect
@@ -119,8 +125,10 @@ fn main() -> ExitCode {
 fn run(suite: Suite) -> anyhow::Result<()> {
     match suite {
         Suite::Differential(options) => differential::run(&options),
+        Suite::SameLog(options) => same_log::run(&options),
         Suite::Crash(options) => crash::run(&options),
         Suite::Failpoints(options) => crash::failpoints::run(&options),
+        Suite::ShrinkKills => crash::shrink::run(),
         Suite::Cluster(options) => cluster::run(&options),
         Suite::Backups(options) => backups::run(&options),
         Suite::Drill(options) => drill::run(&options),
@@ -128,6 +136,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::BadInput(options) => bad_input::run(&options),
         Suite::Amplification(options) => amplification::run(&options),
         Suite::BesideEtcd(options) => beside_etcd::run(&options),
+        Suite::Mixed(options) => mixed::run(&options),
         Suite::Clients(options) => clients::run(&options),
         Suite::Gateway(options) => gateway::run(&options),
         Suite::Etcdctl(options) => script::etcdctl_on_ferrod(&options),
