@@ -264,7 +264,4 @@ impl Drop for Temporary {
 }
 
 #[cfg(test)]
-#[cfg(unix)]
-mod round_trips;
-#[cfg(test)]
 mod tests;

@@ -316,7 +316,8 @@ fn is_of_member(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     match name.strip_suffix(".tmp").unwrap_or(&name) {
         layout::BOOTS | layout::MET => false,
-        layout::SNAP => true,
+        layout::SNAP | layout::DEATHS => true,
+        _ if name == layout::ETCD_SNAPSHOT => true,
         _ if path == layout::backend_dir(path.parent().unwrap_or(path)) => true,
         name => {
             let expected = format!("ferrod {name} ");

@@ -1,3 +1,5 @@
+mod round_trips;
+
 use bytes::Bytes;
 use ferrod_bolt::writer::{FilePlanner, FileWriter};
 use ferrod_raftlog::EntryKind;

@@ -1,7 +1,6 @@
 //! Converts directories in place and back, with a kill at every step. No etcd runs here.
 
 use std::collections::BTreeMap;
-use std::process::Command;
 
 use bytes::Bytes;
 use ferrod_bolt::writer::{FilePlanner, FileWriter};
@@ -17,7 +16,7 @@ use ferrod_store::Store;
 use prost::Message as _;
 use tempfile::TempDir;
 
-use super::*;
+use crate::etcd_directory::*;
 use crate::{ConversionStep, EtcdMember, ToEtcd, resume, to_etcd};
 
 const IDENTITY: Identity = Identity {
@@ -235,21 +234,21 @@ fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 
 /// How many logs of etcd and of ferrod there are below a folder.
 fn logs(folder: &Path) -> [usize; 2] {
-    let paths = files(folder).into_keys();
-    let paths: Vec<PathBuf> = paths.collect();
+    let paths: Vec<PathBuf> = files(folder).into_keys().collect();
     [etcd_log::writer::FILE_NAME, "0000000000000001.wal"]
         .map(|name| paths.iter().filter(|path| path.ends_with(name)).count())
 }
 
+/// Starts no program: a child process would hold the locks of other tests for a moment.
 fn copy(folder: &Path) -> TempDir {
     let copy = tempfile::tempdir().unwrap();
-    let mut command = Command::new("cp");
-    let status = command
-        .arg("-R")
-        .arg(folder.join("."))
-        .arg(copy.path())
-        .status();
-    assert!(status.unwrap().success());
+    for (path, bytes) in files(folder) {
+        let to = copy.path().join(path.strip_prefix(folder).unwrap());
+        match path.is_dir() {
+            true => fs::create_dir(to).unwrap(),
+            false => fs::write(to, bytes).unwrap(),
+        }
+    }
     copy
 }
 
