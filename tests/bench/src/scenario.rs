@@ -56,6 +56,8 @@ pub(crate) enum Kind {
     KilledBehindProxy,
     KilledBesideWriters,
     Moved,
+    RolledFromEtcd,
+    ConvertedFromEtcd,
 }
 
 /// A row of the table.
@@ -398,6 +400,8 @@ impl Scenario {
             Kind::KilledBehindProxy => cluster::killed_behind_proxy(target).await,
             Kind::KilledBesideWriters => cluster::killed_beside_writers(target).await,
             Kind::Moved => cluster::moved(target).await,
+            Kind::RolledFromEtcd => cluster::rolled(target).await,
+            Kind::ConvertedFromEtcd => cluster::converted(target).await,
             Kind::SnapshotSave => backups::save(target, keys).await,
             Kind::Defragment => defrag::stall(target, keys).await,
             Kind::Restore => backups::restore(target).await,

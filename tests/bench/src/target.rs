@@ -14,6 +14,9 @@ use super::load::{Crowd, Running, closed_loop, finish};
 use super::meter::Meter;
 use super::requests::{Fill, PREFIX};
 
+/// The only flag of the members: the default quota is too small for some scenarios of minutes.
+pub(crate) const QUOTA: &str = "--quota-backend-bytes=8589934592";
+
 /// How large and how long a run is.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Size {
@@ -58,9 +61,7 @@ impl Target {
         if folder.exists() {
             std::fs::remove_dir_all(folder).context("remove the last run")?;
         }
-        // Everything else at its default; the default quota is too small for some scenarios of
-        // minutes.
-        let program = Program::new(binary).flag("--quota-backend-bytes=8589934592");
+        let program = Program::new(binary).flag(QUOTA);
         let mut cluster = Cluster::new(program, folder, size.members)?;
         let tls = match size.members {
             1 => Some(serve_tls(&mut cluster, folder)?),

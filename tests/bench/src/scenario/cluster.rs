@@ -1,10 +1,12 @@
 //! Scenarios with several members, which are the rows of the second table in `docs/benchmarks.md`.
 
 mod failover;
+mod from_etcd;
 mod rejoin;
 mod slow_disk;
 
 pub(super) use failover::{killed, killed_behind_proxy, killed_beside_writers, moved};
+pub(super) use from_etcd::{converted, rolled};
 pub(super) use rejoin::rejoin;
 pub(super) use slow_disk::slow_disk;
 
@@ -120,6 +122,22 @@ pub(crate) const CLUSTER: &[Scenario] = &[
             ("requests lost", below(0.0, 0.0)),
             ("longest stall", below(50.0, 50.0)),
         ],
+    },
+    Scenario {
+        name: "from-etcd-rolling",
+        work: "all etcd members restart as this program, one at a time, beside 1000 puts/s",
+        keys: 0,
+        value_len: 256,
+        kind: Kind::RolledFromEtcd,
+        demands: &[("longest wait", at_most(1.0, 0.2))],
+    },
+    Scenario {
+        name: "from-etcd-start",
+        work: "an etcd member with 2 GB restarts as this program, beside 1000 puts/s",
+        keys: 0,
+        value_len: 10 << 10,
+        kind: Kind::ConvertedFromEtcd,
+        demands: &[("start to first read", at_most(3.0, 1.0))],
     },
 ];
 

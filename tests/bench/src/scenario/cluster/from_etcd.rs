@@ -1,0 +1,163 @@
+//! Members of etcd that restart as the measured program. For etcd itself that is a plain restart.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use ferrod_harness::clock::now;
+use ferrod_harness::{Client, Cluster, PATIENCE, Program};
+
+use super::KEYS;
+use crate::load::Running;
+use crate::measure::{Measure, measure};
+use crate::requests::key;
+use crate::target::{QUOTA, Target};
+
+/// Together they put 1,000 times a second.
+const CALLERS: u32 = 20;
+const PUT_EVERY: Duration = Duration::from_millis(20);
+/// Time between two restarts.
+const CALM: Duration = Duration::from_secs(2);
+/// The longest wait of one move depends much on chance.
+const MOVES_MAX: u32 = 5;
+/// Keys with values of 10 KiB: 2 GB at full scale.
+const LARGE_KEYS: u64 = 200_000;
+
+/// Restarts all members, one after the other.
+pub(crate) async fn rolled(target: &mut Target) -> Result<Vec<Measure>> {
+    let mut waits = Vec::new();
+    for _ in 0..target.size.repeats.clamp(1, MOVES_MAX) {
+        begin_with_etcd(target, KEYS, 256).await?;
+        let callers = MovingCallers::start(&target.cluster);
+        for member in target.cluster.members() {
+            tokio::time::sleep(CALM).await;
+            restart(target, member).await?;
+        }
+        tokio::time::sleep(CALM).await;
+        waits.push(callers.finish().await?.as_secs_f64() * 1e3);
+    }
+    waits.sort_by(f64::total_cmp);
+    Ok(vec![
+        measure("longest wait", "ms", waits[waits.len() / 2]),
+        measure("longest wait of all moves", "ms", waits[waits.len() - 1]),
+        measure("moves", "1", waits.len() as f64),
+    ])
+}
+
+/// Restarts a follower with a large database.
+pub(crate) async fn converted(target: &mut Target) -> Result<Vec<Measure>> {
+    begin_with_etcd(target, LARGE_KEYS, 10 << 10).await?;
+    let member = target.cluster.follower().await?;
+    let database = target
+        .cluster
+        .setup(member)
+        .data_dir()
+        .join("member/snap/db");
+    let bytes = std::fs::metadata(database)?.len();
+    let callers = MovingCallers::start(&target.cluster);
+    tokio::time::sleep(CALM).await;
+    let took = restart(target, member).await?;
+    callers.finish().await?;
+    Ok(vec![
+        measure("start to first read", "ms", took.as_secs_f64() * 1e3),
+        measure("etcd's database", "MB", bytes as f64 / 1e6),
+    ])
+}
+
+/// Replaces the cluster by one of etcd with these keys.
+async fn begin_with_etcd(target: &mut Target, keys: u64, value_len: usize) -> Result<()> {
+    target.cluster.kill_all()?;
+    let folder = target.folder().join("etcd");
+    if folder.exists() {
+        std::fs::remove_dir_all(&folder)?;
+    }
+    target.cluster =
+        Cluster::start(Program::etcd()?.flag(QUOTA), &folder, target.size.members).await?;
+    target.fill(target.size.keys(keys), value_len).await?;
+    target.cluster.wait_in_step().await
+}
+
+/// Returns the time from the start until the member has answered a linearizable read.
+async fn restart(target: &mut Target, member: usize) -> Result<Duration> {
+    let (cluster, program) = (
+        &mut target.cluster,
+        Program::new(&target.binary).flag(QUOTA),
+    );
+    cluster.stop(member).await?;
+    cluster.configure(|other, setup| match other == member {
+        true => setup.program(program.clone()),
+        false => setup,
+    });
+    let began = now();
+    cluster.restart(member).await?;
+    let found = cluster.client(member).await?.get(key(1)).await?;
+    ensure!(found.is_some(), "a key is missing after the restart");
+    Ok(now() - began)
+}
+
+/// Callers that know all endpoints. Each stays with a member until a put fails, and then repeats it at
+/// the next one.
+struct MovingCallers {
+    running: Running,
+    is_stopped: Rc<Cell<bool>>,
+    /// From the first attempt of a put until it was acknowledged.
+    longest_wait: Rc<Cell<Duration>>,
+}
+
+impl MovingCallers {
+    fn start(cluster: &Cluster) -> MovingCallers {
+        let endpoints = cluster
+            .members()
+            .map(|member| cluster.setup(member).endpoint());
+        let mut endpoints: Vec<String> = endpoints.collect();
+        let mut callers = MovingCallers {
+            running: Running::new(),
+            is_stopped: Rc::default(),
+            longest_wait: Rc::default(),
+        };
+        for caller in 0..CALLERS {
+            endpoints.rotate_left(1);
+            let shared = (callers.is_stopped.clone(), callers.longest_wait.clone());
+            callers
+                .running
+                .spawn_local(call(caller, endpoints.clone(), shared));
+        }
+        callers
+    }
+
+    async fn finish(self) -> Result<Duration> {
+        self.is_stopped.set(true);
+        crate::load::finish(self.running).await?;
+        Ok(self.longest_wait.get())
+    }
+}
+
+async fn call(
+    caller: u32,
+    mut endpoints: Vec<String>,
+    (is_stopped, longest_wait): (Rc<Cell<bool>>, Rc<Cell<Duration>>),
+) -> Result<()> {
+    let mut client = Client::connect(&endpoints[0]).await.ok();
+    tokio::time::sleep(PUT_EVERY * caller / CALLERS).await;
+    let mut ticks = tokio::time::interval(PUT_EVERY);
+    while !is_stopped.get() {
+        ticks.tick().await;
+        let began = now();
+        loop {
+            if let Some(client) = &client
+                && client
+                    .put(format!("caller{caller}"), vec![0; 256])
+                    .await
+                    .is_ok()
+            {
+                break;
+            }
+            ensure!(now() - began < PATIENCE, "a put is never acknowledged");
+            endpoints.rotate_left(1);
+            client = Client::connect(&endpoints[0]).await.ok();
+        }
+        longest_wait.set(longest_wait.get().max(now() - began));
+    }
+    Ok(())
+}
