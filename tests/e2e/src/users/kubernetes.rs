@@ -16,7 +16,6 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_client::{Client, KeyRange};
-use ferrod_harness::binaries;
 use ferrod_harness::binaries::workspace;
 use ferrod_harness::clock::poll;
 use ferrod_harness::stored_data::StoredData;
@@ -34,9 +33,9 @@ const PAGE: &str = "kubernetes.md";
 const PODS: &str = "/api/v1/namespaces/default/pods";
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
-/// Gives etcd's manifest the flags that kubeadm wrote before version 1.34.
+/// Gives the manifest that follows it the flags that kubeadm wrote before version 1.34.
 const OLDER_FLAGS: &str = "sed -i -e 's|--feature-gates=InitialCorruptCheck=|--experimental-initial-corrupt-check=|' \
-    -e 's|--watch-progress|--experimental-watch-progress|' /etc/kubernetes/stopped/etcd.yaml\n";
+    -e 's|--watch-progress|--experimental-watch-progress|'";
 
 /// Runs both scenarios.
 ///
@@ -113,41 +112,50 @@ async fn a_leader_dies_during_a_rollout(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// A control plane begins on etcd 3.6, moves to ferrod and returns.
+/// A control plane begins on etcd 3.6, moves to ferrod in place, returns, and is migrated.
 async fn moves_over_and_back(folder: &Path) -> Result<()> {
     let page = Page::read(PAGE)?;
     let machine = Machine::new(folder.join("cp1"))?;
-    machine.install("etcdutl", &binaries::etcd_3_6("etcdutl")?)?;
     let mut control_plane = ControlPlane::new(machine, "")?;
     control_plane.start().await?;
     start_pods(&control_plane)?;
 
-    let [stop, start] = page.blocks("Move an existing cluster over")?;
+    let [check, change] = page.blocks("Move an existing cluster over")?;
+    control_plane.machine.shell(&check)?;
     let before = Before::of(&mut control_plane).await?;
-    control_plane.machine.shell(&stop)?;
-    control_plane.stop_removed()?;
-    control_plane.machine.shell(OLDER_FLAGS)?;
-    control_plane.machine.shell(&start)?;
+    control_plane.machine.shell(&change)?;
+    control_plane.kill("etcd");
     before.check(&mut control_plane).await?;
     println!("{} keys moved from etcd to ferrod", before.data.keys());
-    // A new cluster has the same manifest.
-    let [image] = page.blocks("A new cluster with ferrod in etcd's place")?;
-    control_plane.machine.shell(&format!(
-        "cat > new.yaml <<EOF\n{}{image}EOF\nmkdir new\nexport KUBEADM_INIT_DRYRUN_DIR=new\n\
-         kubeadm init phase etcd local --config new.yaml --dry-run\ncmp new/etcd.yaml /etc/kubernetes/manifests/etcd.yaml\n",
-        machine::CONFIGURATION
-    ))?;
 
-    let [stop_clients, save, stop, start] = page.blocks("Move back to etcd")?;
+    let [stop, start] = page.blocks("Move back to etcd")?;
     let before = Before::of(&mut control_plane).await?;
-    control_plane.machine.shell(&stop_clients)?;
-    control_plane.machine.shell(&save)?;
     control_plane.machine.shell(&stop)?;
     control_plane.stop_removed()?;
     control_plane.machine.shell(&start)?;
     before.check(&mut control_plane).await?;
     println!("{} keys moved back to etcd", before.data.keys());
-    Ok(())
+
+    let [stop, start] = page.blocks("Move from etcd 3.5")?;
+    let before = Before::of(&mut control_plane).await?;
+    control_plane.machine.shell(&stop)?;
+    control_plane.stop_removed()?;
+    control_plane.machine.shell(&format!(
+        "{OLDER_FLAGS} /etc/kubernetes/stopped/etcd.yaml\n{start}"
+    ))?;
+    before.check(&mut control_plane).await?;
+    println!(
+        "{} keys were migrated, with older flags",
+        before.data.keys()
+    );
+    // A new cluster has the same manifest.
+    let [image] = page.blocks("A new cluster with ferrod in etcd's place")?;
+    control_plane.machine.shell(&format!(
+        "cat > new.yaml <<EOF\n{}{image}EOF\nmkdir new\nexport KUBEADM_INIT_DRYRUN_DIR=new\n\
+         kubeadm init phase etcd local --config new.yaml --dry-run\n{OLDER_FLAGS} new/etcd.yaml\n\
+         cmp new/etcd.yaml /etc/kubernetes/manifests/etcd.yaml\n",
+        machine::CONFIGURATION
+    ))
 }
 
 /// What must be the same after a move.
