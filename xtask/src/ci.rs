@@ -85,6 +85,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             e2e("backups", &["backups"]),
             e2e("failpoints", &["failpoints"]),
             e2e("data from etcd", &["from-etcd"]),
+            e2e("conversions", &["in-place", "--only=round-trips,refusals"]),
             e2e("certificates", &["tls"]),
             e2e("server names", &["server-names"]),
             e2e("pods", &["pods"]),

@@ -8,6 +8,7 @@
 //! Network namespaces need Linux and the right to create them. Without it the suite reports that it
 //! did not run.
 
+pub(crate) mod conversions;
 mod crashes;
 mod far_behind;
 mod foreign;

@@ -3,7 +3,7 @@
 //! What both serve is compared: all keys with their revisions and leases, and the hash of the whole
 //! history.
 
-mod content;
+pub(crate) mod content;
 mod damaged;
 mod versions;
 
@@ -217,12 +217,15 @@ fn migrated(programs: &Programs, folder: &Path, seed: u64) -> Result<()> {
     block_on(content::put(&setup.endpoint(), "last"))?;
     member.kill()?;
 
-    let ended = ferrod.spawn()?.end()?;
-    let log = ferrod.log_tail(3);
-    ensure!(
-        !ended.success() && log.contains("ferroctl migrate --data-dir"),
-        "{ended}\n{log}"
-    );
+    // A start converts only the directories of later versions.
+    if programs.source.path() != programs.etcd.path() {
+        let ended = ferrod.spawn()?.end()?;
+        let log = ferrod.log_tail(3);
+        ensure!(
+            !ended.success() && log.contains("ferroctl migrate --data-dir"),
+            "{ended}\n{log}"
+        );
+    }
 
     // etcd says what the log has that the database does not have yet.
     let copied = Command::new("cp")
@@ -300,12 +303,21 @@ mod tests {
             let [_, removed, _, successor, _] = cells[..] else {
                 panic!("{row}");
             };
-            let Startup::Exit(message) = Startup::read(&ProcessInput::from_flags(&[removed]))
+            let flag = format!(
+                "{removed}={}",
+                if successor.contains('=') {
+                    "true"
+                } else {
+                    "5s"
+                }
+            );
+            let Startup::Prepared(start) = Startup::read(&ProcessInput::from_flags(&[&flag]))
             else {
-                panic!("{removed} is accepted");
+                panic!("{removed} is refused");
             };
-            let hint = format!("{removed} was replaced by {successor}\n");
-            assert!(message.stderr.contains(&hint), "{}", message.stderr);
+            let named = format!("{:?}", successor.trim_end_matches("=true"));
+            let mut events = start.events.iter().map(ToString::to_string);
+            assert!(events.any(|event| event.contains(&named)), "{row}");
             checked += 1;
         }
         assert!(checked >= 5);

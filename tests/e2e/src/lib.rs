@@ -24,6 +24,7 @@ pub mod drill;
 pub mod failover;
 pub mod from_etcd;
 pub mod gateway;
+pub mod in_place;
 pub mod interop;
 pub mod judges;
 pub mod kubernetes;

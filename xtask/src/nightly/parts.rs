@@ -53,6 +53,7 @@ const END_TO_END: &[(&str, &[EndToEnd])] = &[
             ("disaster drill", "drill --objects=100000"),
             ("data from etcd", "from-etcd --seeds=50"),
             ("data from etcd 3.5", "from-etcd --seeds=10 --from-3-5"),
+            ("conversions in place", "in-place"),
             ("damage", "damage"),
             ("kills while shrinking", "shrink-kills"),
         ],
@@ -96,6 +97,7 @@ const END_TO_END: &[(&str, &[EndToEnd])] = &[
 /// The suites that run with each release of etcd that can be a peer.
 const MIXED: &[EndToEnd] = &[
     ("mixed clusters", "mixed"),
+    ("conversions in place", "in-place"),
     // A million with the four releases.
     ("same log", "same-log --requests=250000"),
     ("faults with one etcd", "cluster --etcds=1 --rounds=2"),

@@ -7,9 +7,9 @@ use ferrod_harness::not_judged;
 use ferrod_tests::released;
 use ferrod_tests::{
     amplification, backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage,
-    dashboard, differential, directories, discovery, drill, failover, from_etcd, gateway, interop,
-    judges, kubernetes, life_cycle, manual, members, mixed, neighbours, operation, pods, proxies,
-    same_log, script, tls, upgrade, upkeep, users,
+    dashboard, differential, directories, discovery, drill, failover, from_etcd, gateway, in_place,
+    interop, judges, kubernetes, life_cycle, manual, members, mixed, neighbours, operation, pods,
+    proxies, same_log, script, tls, upgrade, upkeep, users,
 };
 
 /// Whole processes against real etcd and real clients.
@@ -62,6 +62,8 @@ enum Suite {
     Upgrade(upgrade::Options),
     /// Backups and data directories of a real etcd become members of ferrod with the same content
     FromEtcd(from_etcd::Options),
+    /// Members of a real etcd become ferrod in place and go back, with kills in the middle
+    InPlace(in_place::Options),
     /// A random sequence of all that an operator does, with each member compared after each step
     LifeCycle(life_cycle::Options),
     /// The commands in the pages of the manual do what the pages say
@@ -149,6 +151,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::Resets(options) => failover::resets::run(&options),
         Suite::Upgrade(options) => upgrade::run(&options),
         Suite::FromEtcd(options) => from_etcd::run(&options),
+        Suite::InPlace(options) => in_place::run(&options),
         Suite::Operation => operation::run_on_etcd(),
         Suite::Tls(options) => tls::run(&options),
         Suite::LifeCycle(options) => life_cycle::run(&options),

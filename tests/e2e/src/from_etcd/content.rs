@@ -18,7 +18,7 @@ const KEYS: usize = 60;
 
 /// Everything that a client sees, except for ids and times.
 #[derive(Debug, PartialEq)]
-pub(super) struct Content {
+pub(crate) struct Content {
     revision: i64,
     hash: u32,
     compact_revision: i64,
@@ -29,7 +29,7 @@ pub(super) struct Content {
 }
 
 impl Content {
-    pub(super) async fn read(endpoint: &str) -> Result<Content> {
+    pub(crate) async fn read(endpoint: &str) -> Result<Content> {
         let client = Client::connect(endpoint).await?;
         let all = RangeRequest {
             key: b"\0".as_slice().into(),
@@ -67,7 +67,7 @@ impl Content {
 }
 
 /// Compares without printing all of both.
-pub(super) fn compare(wanted: &Content, got: &Content) -> Result<()> {
+pub(crate) fn compare(wanted: &Content, got: &Content) -> Result<()> {
     let numbers = |content: &Content| {
         let Content {
             revision,
@@ -92,7 +92,7 @@ pub(super) fn compare(wanted: &Content, got: &Content) -> Result<()> {
     Ok(())
 }
 
-pub(super) async fn put(endpoint: &str, key: &str) -> Result<()> {
+pub(crate) async fn put(endpoint: &str, key: &str) -> Result<()> {
     let client = Client::connect(endpoint).await?;
     let request = PutRequest {
         key: key.to_owned().into(),
@@ -104,7 +104,7 @@ pub(super) async fn put(endpoint: &str, key: &str) -> Result<()> {
 }
 
 /// Makes a random history with leases, deletions and a compaction, and a user.
-pub(super) async fn fill(endpoint: &str, seed: u64) -> Result<()> {
+pub(crate) async fn fill(endpoint: &str, seed: u64) -> Result<()> {
     let client = Client::connect(endpoint).await?;
     let mut random = fastrand::Rng::with_seed(seed);
     let mut leases = vec![0];

@@ -19,12 +19,27 @@ const ROOTS: [&str; 9] = [
 ];
 
 /// Flags that no help text lists. They count if the command accepts them.
-const HIDDEN: [(&str, &str); 3] = [
+const HIDDEN: [(&str, &str); 4] = [
     (
         "ferrod",
         "cluster-active-size cluster-remove-delay cluster-sync-interval config force \
          max-result-buffer max-retry-attempts peer-election-timeout peer-heartbeat-interval \
          retry-interval snapshot test.coverprofile test.outputdir v vv config-file version",
+    ),
+    (
+        "ferrod",
+        "experimental-bootstrap-defrag-threshold-megabytes experimental-compact-hash-check-enabled \
+         experimental-compact-hash-check-time experimental-compaction-batch-limit \
+         experimental-compaction-sleep-interval experimental-corrupt-check-time \
+         experimental-distributed-tracing-address experimental-distributed-tracing-instance-id \
+         experimental-distributed-tracing-sampling-rate experimental-distributed-tracing-service-name \
+         experimental-downgrade-check-time experimental-enable-distributed-tracing \
+         experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist \
+         experimental-initial-corrupt-check experimental-memory-mlock \
+         experimental-peer-skip-client-san-verification experimental-set-member-localaddr \
+         experimental-snapshot-catchup-entries experimental-stop-grpc-service-on-defrag \
+         experimental-txn-mode-write-with-shared-buffer experimental-warning-apply-duration \
+         experimental-warning-unary-request-duration experimental-watch-progress-notify-interval",
     ),
     ("ferroctl defrag", "data-dir timeout"),
     ("etcdctl defrag", "data-dir timeout"),
@@ -54,8 +69,8 @@ pub(super) fn offered(programs: &Programs) -> Result<Lines> {
     for (command, names) in HIDDEN {
         for name in names.split(' ') {
             // A program names the first flag that it does not know, and does nothing else.
-            let value = if name == "timeout" { "1s" } else { "1" };
-            let (_, refusal) = run(programs, &format!("{command} --{name}={value} --no-such"))?;
+            // Zero is also a duration and a boolean.
+            let (_, refusal) = run(programs, &format!("{command} --{name}=0 --no-such"))?;
             if refusal.contains("-no-such") {
                 lines.insert(format!("flag {command} --{name}"));
             }
