@@ -32,7 +32,9 @@ pub(crate) enum Kind {
     Churn,
     ChurnSteady,
     PutLarge(usize),
-    Get { serializable: bool },
+    Get {
+        serializable: bool,
+    },
     GetOverHttp(&'static str),
     GetBesideSorts,
     List,
@@ -58,6 +60,8 @@ pub(crate) enum Kind {
     Moved,
     RolledFromEtcd,
     ConvertedFromEtcd,
+    /// With this number of etcds.
+    PutBesideEtcd(usize),
 }
 
 /// A row of the table.
@@ -402,6 +406,7 @@ impl Scenario {
             Kind::Moved => cluster::moved(target).await,
             Kind::RolledFromEtcd => cluster::rolled(target).await,
             Kind::ConvertedFromEtcd => cluster::converted(target).await,
+            Kind::PutBesideEtcd(etcds) => cluster::beside_etcd(target, etcds).await,
             Kind::SnapshotSave => backups::save(target, keys).await,
             Kind::Defragment => defrag::stall(target, keys).await,
             Kind::Restore => backups::restore(target).await,

@@ -45,8 +45,8 @@ pub struct Options {
     /// Operations for each seed
     #[arg(long, default_value_t = 20)]
     pub steps: usize,
-    /// Operations to leave out: `upgrade` needs the last release, `migrate` etcd, `full-disk` the
-    /// right to mount
+    /// Operations to leave out: `upgrade` needs the last release, `migrate` and `etcd-…` etcd,
+    /// `full-disk` the right to mount
     #[arg(long, value_delimiter = ',')]
     pub without: Vec<Operation>,
     /// Runs these steps in place of random ones, as a failure has printed them

@@ -6,7 +6,7 @@ mod rejoin;
 mod slow_disk;
 
 pub(super) use failover::{killed, killed_behind_proxy, killed_beside_writers, moved};
-pub(super) use from_etcd::{converted, rolled};
+pub(super) use from_etcd::{beside_etcd, converted, rolled};
 pub(super) use rejoin::rejoin;
 pub(super) use slow_disk::slow_disk;
 
@@ -138,6 +138,22 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         value_len: 10 << 10,
         kind: Kind::ConvertedFromEtcd,
         demands: &[("start to first read", at_most(3.0, 1.0))],
+    },
+    Scenario {
+        name: "beside-two-etcds",
+        work: "put, 1000 callers on 100 connections to this program and two etcds, one of which leads",
+        keys: 0,
+        value_len: 256,
+        kind: Kind::PutBesideEtcd(2),
+        demands: &[("rate", at_least(1.0, 1.5))],
+    },
+    Scenario {
+        name: "beside-one-etcd",
+        work: "put, 1000 callers on 100 connections to two members of this program, one of which leads, and an etcd",
+        keys: 0,
+        value_len: 256,
+        kind: Kind::PutBesideEtcd(1),
+        demands: &[("rate", at_least(1.0, 1.5))],
     },
 ];
 

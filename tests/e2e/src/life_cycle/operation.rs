@@ -29,6 +29,10 @@ pub enum Operation {
     AddVoter,
     /// Adds a learner, and promotes it.
     AddLearner,
+    /// A member is converted to etcd and back, with a kill in each conversion.
+    EtcdInPlace,
+    /// An etcd joins, leads, and is removed.
+    EtcdJoins,
     /// Removes a member that runs.
     Remove,
     /// A member loses its directory, and is replaced.
@@ -90,8 +94,8 @@ impl Operation {
 
     /// Whether other clients write and watch meanwhile. They do not if acknowledged writes may be
     /// lost, if their way of logging in changes, or if the model must know the state at a moment.
-    /// An upgrade has its own, from the time when the old release serves, and so has a shrink, once
-    /// its large value is written.
+    /// An upgrade has its own, from the time when the old release serves, and so have a shrink, once
+    /// its large value is written, and a conversion.
     pub(super) fn has_bystanders(self) -> bool {
         use Operation as O;
         !matches!(
@@ -102,6 +106,8 @@ impl Operation {
                 | O::RestoreUnequally
                 | O::Migrate
                 | O::Upgrade
+                | O::EtcdInPlace
+                | O::EtcdJoins
                 | O::ForceNewCluster
                 | O::Shrink
                 | O::AuthOn
@@ -143,6 +149,7 @@ impl Shape {
             }
             O::Kill | O::KillAll | O::Restart | O::Compact | O::Defragment => Some(self),
             O::FullDisk | O::NewCertificates | O::Shrink => Some(self),
+            O::EtcdInPlace | O::EtcdJoins => Some(self),
             O::ResetConnections => (self.members > 1).then_some(self),
             O::AuthOn => (!self.has_auth).then_some(Shape {
                 has_auth: true,

@@ -1,5 +1,6 @@
 //! Carries out operations on real processes.
 
+mod etcd_members;
 mod full_disk;
 mod other_programs;
 
@@ -29,6 +30,8 @@ pub(super) struct Operator {
     /// The model at the time of the backup.
     saved: Model,
     restores_count: usize,
+    /// Whether a flag holds the level of the cluster.
+    is_held: bool,
 }
 
 impl Operator {
@@ -58,6 +61,7 @@ impl Operator {
             saved: model.clone(),
             model,
             restores_count: 0,
+            is_held: false,
         };
         operator.write_and_check(0).await?;
         operator.back_up(0).await?;
@@ -142,6 +146,8 @@ impl Operator {
             }
             Operation::AddVoter => self.add(member, false).await,
             Operation::AddLearner => self.add(member, true).await,
+            Operation::EtcdInPlace => self.etcd_in_place(member, step.choice).await,
+            Operation::EtcdJoins => self.etcd_joins(member, step.choice).await,
             Operation::Remove => self.remove(member, false).await,
             Operation::Replace => {
                 self.remove(member, true).await?;
@@ -242,6 +248,7 @@ impl Operator {
     /// Replaces the cluster by a new one that has not started yet.
     fn give_up_cluster(&mut self, members: usize) -> Result<()> {
         self.restores_count += 1;
+        self.is_held = false;
         let folder = self
             .folder
             .join(format!("restored-{}", self.restores_count));
@@ -292,12 +299,31 @@ impl Operator {
     }
 
     async fn add(&mut self, through: usize, is_learner: bool) -> Result<()> {
+        self.add_with(through, is_learner, None).await
+    }
+
+    async fn add_with(
+        &mut self,
+        through: usize,
+        is_learner: bool,
+        etcd: Option<Program>,
+    ) -> Result<()> {
         let client = self.client(through).await?;
         let new = self.cluster.prepare_joining()?;
         let added = client
             .member_add(vec![self.cluster.setup(new).advertised_url()], is_learner)
             .await?;
         let id = added.member.context("the new member")?.id;
+        if let Some(etcd) = etcd {
+            // It asks only one member, and ends if that one has not applied the addition yet.
+            for member in 0..new {
+                self.client(member)
+                    .await?
+                    .get(KeyRange::single("any"))
+                    .await?;
+            }
+            self.set_program(new, &etcd.flag("--initial-cluster-state=existing"));
+        }
         self.cluster.restart(new).await?;
         self.model
             .check_stranger(&self.cluster.setup(new).endpoint())
@@ -310,6 +336,14 @@ impl Operator {
             promoted.await.context("the learner does not catch up")??;
         }
         Ok(())
+    }
+
+    fn set_program(&mut self, member: usize, program: &Program) {
+        self.cluster
+            .configure(|other, setup| match other == member {
+                true => setup.program(program.clone()),
+                false => setup,
+            });
     }
 
     async fn remove(&mut self, member: usize, is_lost: bool) -> Result<()> {

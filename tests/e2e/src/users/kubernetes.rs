@@ -2,7 +2,7 @@
 //!
 //! kubeadm configures everything, by the commands of `docs/kubernetes.md`. The leader of three
 //! members dies during a rollout. Then a cluster moves from etcd to ferrod and back, with all
-//! objects.
+//! objects: a single member at rest, and three during rollouts.
 
 mod changes;
 mod control_plane;
@@ -10,6 +10,7 @@ mod machine;
 mod many_nodes;
 mod members;
 mod page;
+mod rolling_move;
 
 use std::path::Path;
 use std::process::Command;
@@ -27,6 +28,7 @@ pub(crate) use control_plane::ControlPlane;
 use machine::Machine;
 pub(super) use many_nodes::run as run_many_nodes;
 pub(crate) use members::Members;
+use members::Server;
 pub(crate) use page::Page;
 
 const PAGE: &str = "kubernetes.md";
@@ -37,14 +39,15 @@ const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const OLDER_FLAGS: &str = "sed -i -e 's|--feature-gates=InitialCorruptCheck=|--experimental-initial-corrupt-check=|' \
     -e 's|--watch-progress|--experimental-watch-progress|'";
 
-/// Runs both scenarios.
+/// Runs all scenarios.
 ///
 /// # Errors
 /// If a program is missing, or something was lost.
 pub(super) fn run() -> Result<()> {
     add_addresses()?;
     run_test(async |folder| a_leader_dies_during_a_rollout(folder).await)?;
-    run_test(async |folder| moves_over_and_back(folder).await)
+    run_test(async |folder| moves_over_and_back(folder).await)?;
+    run_test(async |folder| rolling_move::run(folder).await)
 }
 
 /// Gives the addresses of the page to the network of this process.
@@ -61,11 +64,15 @@ pub(super) fn add_addresses() -> Result<()> {
 
 /// Starts three members, and prepares a control plane that keeps its objects there.
 pub(super) fn on_three_members(folder: &Path) -> Result<(Members, ControlPlane)> {
+    on_three_members_of(folder, Server::Ferrod)
+}
+
+fn on_three_members_of(folder: &Path, server: Server) -> Result<(Members, ControlPlane)> {
     let [certificates, settings, external] =
         Page::read(PAGE)?.blocks("A new cluster with ferrod on machines of its own")?;
     let machine = Machine::new(folder.join("cp1"))?;
     machine.shell(&certificates)?;
-    let members = Members::start(folder, &machine, &settings)?;
+    let members = Members::start(folder, &machine, &settings, server)?;
     Ok((members, ControlPlane::new(machine, &external)?))
 }
 

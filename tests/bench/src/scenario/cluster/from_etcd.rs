@@ -65,6 +65,16 @@ pub(crate) async fn converted(target: &mut Target) -> Result<Vec<Measure>> {
     ])
 }
 
+/// Restarts all members but `etcds`, and puts as fast as possible. The program with more members leads.
+pub(crate) async fn beside_etcd(target: &mut Target, etcds: usize) -> Result<Vec<Measure>> {
+    begin_with_etcd(target, KEYS, 256).await?;
+    for member in target.cluster.members().skip(etcds) {
+        restart(target, member).await?;
+    }
+    target.cluster.move_leader(target.size.members / 2).await?;
+    crate::scenario::puts::many(target).await
+}
+
 /// Replaces the cluster by one of etcd with these keys.
 async fn begin_with_etcd(target: &mut Target, keys: u64, value_len: usize) -> Result<()> {
     target.cluster.kill_all()?;

@@ -40,6 +40,7 @@ impl Operator {
         self.serve_backup(&released, &binaries::released("ferroctl")?)
             .await?;
         let is_held = choice % 2 == 1;
+        self.is_held = is_held;
         let program = match is_held {
             true => self.program.clone().flag(HOLD),
             false => self.program.clone(),
@@ -69,11 +70,7 @@ impl Operator {
         } else {
             self.cluster.kill(member)?;
         }
-        self.cluster
-            .configure(|other, setup| match other == member {
-                true => setup.program(program.clone()),
-                false => setup,
-            });
+        self.set_program(member, program);
         self.cluster.restart(member).await?;
         self.end_bystanders(bystanders).await?;
         self.write_and_check(choice).await

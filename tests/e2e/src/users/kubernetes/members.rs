@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result};
-use ferrod_client::Client;
+use ferrod_client::{Client, KeyRange};
 use ferrod_harness::PATIENCE;
 use ferrod_harness::binaries;
 use ferrod_harness::clock::poll;
@@ -18,17 +18,33 @@ use crate::users::Daemon;
 /// The files that the page tells to copy.
 const CERTIFICATES: [&str; 5] = ["ca.crt", "server.crt", "server.key", "peer.crt", "peer.key"];
 
+/// What a member runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Server {
+    Ferrod,
+    /// ferrod, which keeps the way back to etcd 3.6 open.
+    FerrodOnTrial,
+    Etcd36,
+}
+
 /// Three members. Their certificates come from the machine with the control plane.
 pub(crate) struct Members {
     machines: Vec<Machine>,
+    servers: [Server; 3],
     services: Vec<Option<Daemon>>,
 }
 
 impl Members {
     /// Starts the members. `settings` are the commands of the page for each machine.
-    pub(super) fn start(folder: &Path, control_plane: &Machine, settings: &str) -> Result<Members> {
+    pub(super) fn start(
+        folder: &Path,
+        control_plane: &Machine,
+        settings: &str,
+        server: Server,
+    ) -> Result<Members> {
         let mut members = Members {
             machines: Vec::new(),
+            servers: [server; 3],
             services: Vec::new(),
         };
         for number in 1..=3 {
@@ -54,13 +70,64 @@ impl Members {
     pub(crate) fn restart(&mut self, member: usize) -> Result<()> {
         let machine = &self.machines[member];
         let settings = std::fs::read_to_string(machine.path("/etc/default/ferrod"))?;
-        let mut ferrod = Command::new(binaries::ferrod()?);
-        ferrod
+        let mut server = Command::new(match self.servers[member] {
+            Server::Ferrod | Server::FerrodOnTrial => binaries::ferrod()?,
+            Server::Etcd36 => binaries::etcd_3_6("etcd")?,
+        });
+        if self.servers[member] == Server::FerrodOnTrial {
+            server.arg("--max-cluster-version=3.6");
+        }
+        server
             .envs(settings.lines().filter_map(|line| line.split_once('=')))
             .env("ETCD_DATA_DIR", machine.path("/var/lib/ferrod"));
-        let service = Daemon::start("ferrod", &mut ferrod, machine.root())?;
+        let service = Daemon::start("ferrod", &mut server, machine.root())?;
         self.services[member] = Some(service);
         Ok(())
+    }
+
+    /// Kills a member, starts another program on its directory, and waits until that serves.
+    pub(super) async fn change(
+        &mut self,
+        member: usize,
+        server: Server,
+        control_plane: &ControlPlane,
+    ) -> Result<()> {
+        self.services[member] = None;
+        if server == Server::Etcd36 {
+            let mut back = Command::new(binaries::ferroctl()?);
+            back.args(["migrate", "--to-etcd=3.6", "--data-dir"]);
+            crate::in_place::succeeds(back.arg(self.machines[member].path("/var/lib/ferrod")))?;
+        }
+        self.servers[member] = server;
+        self.restart(member)?;
+        let read = poll(PATIENCE, async || {
+            let client = control_plane.machine.client(&address(member)).await.ok()?;
+            client.get(KeyRange::single("any")).await.ok()
+        });
+        let log = || {
+            self.services[member]
+                .as_ref()
+                .map(|service| service.log_tail(8))
+        };
+        read.await.with_context(|| {
+            format!(
+                "member {member} does not serve: {}",
+                log().unwrap_or_default()
+            )
+        })?;
+        Ok(())
+    }
+
+    /// A client for each member.
+    pub(super) async fn clients(&self, control_plane: &ControlPlane) -> Result<Vec<Client>> {
+        let mut clients = Vec::new();
+        for member in 0..self.machines.len() {
+            let connect = poll(PATIENCE, async || {
+                control_plane.machine.client(&address(member)).await.ok()
+            });
+            clients.push(connect.await.context("a member does not serve")?);
+        }
+        Ok(clients)
     }
 
     /// Kills the leader, and returns its number.
@@ -85,14 +152,7 @@ impl Members {
     /// them any more. Returns the number of keys.
     pub(crate) async fn check_same_data(&self, control_plane: &mut ControlPlane) -> Result<usize> {
         control_plane.kill("kube-apiserver");
-        let machine = &control_plane.machine;
-        let mut clients: Vec<Client> = Vec::new();
-        for member in 0..self.machines.len() {
-            let connect = poll(PATIENCE, async || {
-                machine.client(&address(member)).await.ok()
-            });
-            clients.push(connect.await.context("a member does not serve")?);
-        }
+        let clients = self.clients(control_plane).await?;
         at_rest(&clients[0]).await?;
         let data = StoredData::read(&clients[0]).await?;
         data.check(&clients, 0).await?;
