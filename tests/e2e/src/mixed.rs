@@ -36,6 +36,8 @@ pub enum Scenario {
     Versions,
     /// Each member serves leases, reads, logins and promotions, whichever kind leads.
     Requests,
+    /// The first proposal of a ferrod that restarts reaches an etcd that leads.
+    Restarts,
     /// A ferrod with other keys does not begin to serve.
     OtherKeys,
     /// A ferrod that differs after a compaction stops.
@@ -93,6 +95,7 @@ pub fn run(options: &Options) -> Result<()> {
             Scenario::Replacement => replacement::there_and_back(&programs, folder).await,
             Scenario::Versions => replacement::versions(&programs, folder).await,
             Scenario::Requests => requests::at_each_member(&programs, folder).await,
+            Scenario::Restarts => requests::after_restarts(&programs, folder).await,
             Scenario::OtherKeys => differences::keys(&programs, folder).await,
             Scenario::OtherHistory => differences::history(&programs, folder).await,
             Scenario::OtherMembers => differences::members(&programs, folder).await,

@@ -57,6 +57,16 @@ impl PeerContext {
         peer: &Peer,
         version: &str,
     ) -> Result<(), UnmetEtcd> {
+        self.check_etcd(peer, version).await?;
+        // Its first message may name it as the leader before both lanes have met it, and a proposal
+        // for an etcd is never repeated.
+        for lane in Lane::ALL {
+            peer.route(lane).own_opened();
+        }
+        Ok(())
+    }
+
+    async fn check_etcd(self: &Arc<Self>, peer: &Peer, version: &str) -> Result<(), UnmetEtcd> {
         // Enabling authentication must not cost the quorum, so from here on it is only worth a warning.
         check_peer_release(version, false).map_err(UnmetEtcd::Release)?;
         self.node.set_etcd_peer(peer.id, true);

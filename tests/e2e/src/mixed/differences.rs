@@ -1,10 +1,10 @@
 //! A ferrod that differs from two etcds stops, and leaves the cluster to them.
 
-use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
+use ferrod_harness::member_files::{first_segment, flip_in_the_middle};
 use ferrod_harness::{Cluster, PATIENCE, binaries, programs};
 use ferrod_proto::etcdserverpb::request_op::Request;
 use ferrod_proto::etcdserverpb::{
@@ -165,16 +165,13 @@ pub(super) async fn flags(programs: &Programs, folder: &Path) -> Result<()> {
 pub(super) async fn damage(programs: &Programs, folder: &Path) -> Result<()> {
     let mut cluster = programs.cluster(folder, 1)?;
     cluster.start_all().await?;
-    cluster.put(FERROD, "key", "1").await?;
-    cluster.kill(FERROD)?;
-    for segment in std::fs::read_dir(cluster.setup(FERROD).data_dir().join("member/wal"))? {
-        let path = segment?.path();
-        if path.extension().is_some_and(|extension| extension == "wal") {
-            // The header stays, and with it the identity of the member.
-            let file = std::fs::File::options().write(true).open(path)?;
-            file.write_all_at(b"not a log", 200)?;
-        }
+    for number in 0..100 {
+        cluster
+            .put(FERROD, &format!("key{number}"), "value".repeat(50))
+            .await?;
     }
+    cluster.kill(FERROD)?;
+    flip_in_the_middle(&first_segment(cluster.setup(FERROD))?)?;
     cluster.spawn(FERROD)?;
     stops_alone(&mut cluster, "while one of them runs etcd").await
 }

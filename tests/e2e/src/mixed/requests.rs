@@ -182,3 +182,23 @@ fn with_token<T>(message: T, token: &str) -> Result<Request<T>> {
     request.metadata_mut().insert("token", token.parse()?);
     Ok(request)
 }
+
+/// A proposal for an etcd is not repeated, so a member that lost its first would wait for a timeout.
+pub(super) async fn after_restarts(programs: &Programs, folder: &Path) -> Result<()> {
+    const FERROD: usize = 0;
+    let mut cluster = programs.cluster(folder, 1)?;
+    cluster.start_all().await?;
+    for _ in 0..10 {
+        cluster.move_leader(1).await?;
+        let term = cluster.status(1).await?.raft_term;
+        cluster.kill(FERROD)?;
+        cluster.put(1, "key", "value").await?;
+        cluster.restart(FERROD).await?;
+        let lost = cluster
+            .metric(FERROD, "etcd_server_proposals_failed_total")
+            .await?;
+        let has_other_leader = cluster.status(1).await?.raft_term > term;
+        ensure!(lost == 0.0 || has_other_leader, "a proposal was lost");
+    }
+    Ok(())
+}
