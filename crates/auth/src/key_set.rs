@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use crate::permission::OPEN_END;
 use crate::{KeyAccess, Permission};
+pub(crate) use tree::Ties;
 use tree::Tree;
 
 /// A set of keys, as ranges that neither overlap nor touch, in ascending order.
@@ -15,7 +16,8 @@ use tree::Tree;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct KeySet {
     ranges: Vec<Span>,
-    tree: Tree,
+    /// One for each of the [`Ties`].
+    trees: [Tree; 2],
 }
 
 /// The keys in `[low, high)`; all from `low` on if there is no `high`.
@@ -33,7 +35,7 @@ impl KeySet {
     ) -> KeySet {
         let allowing = permissions.filter(|permission| permission.allows(access));
         let mut spans: Vec<Span> = allowing.filter_map(Span::of).collect();
-        let tree = Tree::of(&spans);
+        let trees = [Ties::Last, Ties::ByEnd].map(|ties| Tree::of(&spans, ties));
         spans.sort();
         let mut ranges: Vec<Span> = Vec::with_capacity(spans.len());
         for span in spans {
@@ -42,7 +44,7 @@ impl KeySet {
                 _ => ranges.push(span),
             }
         }
-        KeySet { ranges, tree }
+        KeySet { ranges, trees }
     }
 
     /// The end of the range with this key; `None` if the key is not in the set, or the range has no
@@ -68,10 +70,10 @@ impl KeySet {
     }
 
     /// As [`KeySet::covers`], with etcd's verdict on a range whose end is before its start.
-    pub(crate) fn covers_as_in_etcd(&self, key: &[u8], range_end: &[u8]) -> bool {
+    pub(crate) fn covers_as_in_etcd(&self, key: &[u8], range_end: &[u8], ties: Ties) -> bool {
         match range_end {
             [] | OPEN_END => self.covers(key, range_end),
-            end if end < key => self.tree.finds(key, end),
+            end if end < key => self.trees[ties as usize].finds(key, end),
             end => self.covers(key, end),
         }
     }

@@ -70,7 +70,6 @@ pub(crate) fn entry_as_in_etcd(
     leases: &Leases,
     request: &Request,
 ) -> Result<(), Error> {
-    let requester = &requester.as_in_etcd();
     match request {
         Request::Txn(r) => txn_keys(requester, leases, r),
         Request::LeaseRevoke(r) => lease_keys(requester, leases, LeaseId(r.id), KeyAccess::Write),

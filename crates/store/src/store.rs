@@ -243,13 +243,8 @@ impl Store {
         if let Some(error) = self.forbidden(&request) {
             return Ok(ApplyResult::refused(error));
         }
-        let auth = &self.cluster.auth;
-        let check = match self.follows_etcd() {
-            true => authorize::entry_as_in_etcd,
-            false => authorize::entry,
-        };
-        if auth.is_enabled()
-            && let Err(error) = check(&auth.requester(by), &self.leases.read(), &request)
+        if self.cluster.auth.is_enabled()
+            && let Err(error) = self.authorize(by, &request)
         {
             return Ok(ApplyResult::refused(authorize::api_error(error)));
         }
@@ -259,6 +254,18 @@ impl Store {
             Ok(applied) => Ok(ApplyResult { cost, ..applied }),
             Err(error) => Err(error),
         }
+    }
+
+    fn authorize(&self, by: &AuthInfo, request: &Request) -> Result<(), ferrod_auth::Error> {
+        let (requester, leases) = (self.cluster.auth.requester(by), self.leases.read());
+        if !self.follows_etcd() {
+            return authorize::entry(&requester, &leases, request);
+        }
+        let requester = match self.cluster.is_3_5_or_3_6() {
+            true => requester.as_in_etcd_3_6(),
+            false => requester.as_in_etcd(),
+        };
+        authorize::entry_as_in_etcd(&requester, &leases, request)
     }
 
     /// Applies a request that its user may make.

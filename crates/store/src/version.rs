@@ -74,6 +74,10 @@ impl Cluster {
     /// Whether the etcds of a cluster of this version write even if a range on the top level of the
     /// transaction is refused.
     pub fn ignores_ranges_in_txns(&self) -> bool {
+        self.is_3_5_or_3_6()
+    }
+
+    pub(crate) fn is_3_5_or_3_6(&self) -> bool {
         let version = self.decided_version();
         version.is_some_and(|version| matches!((version.major, version.minor), (3, 5 | 6)))
     }

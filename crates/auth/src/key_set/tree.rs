@@ -9,7 +9,16 @@ use super::Span;
 const LEFT: usize = 0;
 const RIGHT: usize = 1;
 
-/// A red-black tree of ranges, ordered by their starts and then by their ends.
+/// Where a range goes among those with the same start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Ties {
+    /// Behind them, up to etcd 3.6.
+    Last,
+    /// By its end, since etcd 3.7.
+    ByEnd,
+}
+
+/// A red-black tree of ranges, ordered by their starts.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Tree(Option<Box<Node>>);
 
@@ -21,10 +30,10 @@ struct Node {
 }
 
 impl Tree {
-    pub(super) fn of(spans: &[Span]) -> Tree {
+    pub(super) fn of(spans: &[Span], ties: Ties) -> Tree {
         let mut tree = Tree::default();
         for span in spans {
-            tree.insert(span.clone());
+            tree.insert(span.clone(), ties);
             tree.paint(false);
         }
         tree
@@ -43,7 +52,7 @@ impl Tree {
             || (*node.span.low < *end && node.children.iter().any(|below| below.finds(key, end)))
     }
 
-    fn insert(&mut self, span: Span) {
+    fn insert(&mut self, span: Span, ties: Ties) {
         let Some(node) = &mut self.0 else {
             self.0 = Some(Box::new(Node {
                 span,
@@ -52,12 +61,12 @@ impl Tree {
             }));
             return;
         };
-        let side = match order(&span) < order(&node.span) {
+        let side = match order(&span, ties) < order(&node.span, ties) {
             true => LEFT,
             false => RIGHT,
         };
         let other = 1 - side;
-        node.children[side].insert(span);
+        node.children[side].insert(span, ties);
         let Some(red_side) = node.children[side].red_below_red() else {
             return;
         };
@@ -102,9 +111,10 @@ impl Tree {
     }
 }
 
-/// A range without an end comes after all others with the same start.
-fn order(span: &Span) -> impl Ord {
-    (&span.low, span.high.is_none(), &span.high)
+fn order(span: &Span, ties: Ties) -> impl Ord {
+    // A range without an end comes after all others.
+    let end = (span.high.is_none(), &span.high);
+    (&span.low, (ties == Ties::ByEnd).then_some(end))
 }
 
 #[cfg(test)]
@@ -116,7 +126,7 @@ mod tests {
             low: key.to_string().into(),
             high: Some(format!("{key}~").into()),
         };
-        Tree::of(&keys.chars().map(span).collect::<Vec<_>>())
+        Tree::of(&keys.chars().map(span).collect::<Vec<_>>(), Ties::ByEnd)
     }
 
     /// Red nodes are capitals.

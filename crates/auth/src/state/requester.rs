@@ -1,7 +1,7 @@
 //! Checks the rights of users.
 
 use super::{Account, AuthState};
-use crate::key_set::KeySet;
+use crate::key_set::{KeySet, Ties};
 use crate::user::ROOT;
 use crate::{AuthInfo, Error, KeyAccess};
 
@@ -31,7 +31,16 @@ impl<'s> Requester<'s> {
     #[must_use]
     pub fn as_in_etcd(self) -> Requester<'s> {
         Requester {
-            covers: KeySet::covers_as_in_etcd,
+            covers: |set, key, end| set.covers_as_in_etcd(key, end, Ties::ByEnd),
+            ..self
+        }
+    }
+
+    /// As [`Requester::as_in_etcd`], for versions up to 3.6, which deny other ones.
+    #[must_use]
+    pub fn as_in_etcd_3_6(self) -> Requester<'s> {
+        Requester {
+            covers: |set, key, end| set.covers_as_in_etcd(key, end, Ties::Last),
             ..self
         }
     }

@@ -188,8 +188,8 @@ fn has_unchecked_ranges(engine: &Engine, request: &TxnRequest) -> bool {
 async fn check_ranges(call: &Call, request: &TxnRequest) -> Result<(), Status> {
     let engine = &call.worker.engine;
     engine.barrier_across_leaders(call.options.timeout).await?;
-    let right =
-        call.begin_read(|user| authorize::txn(&user.as_in_etcd(), &engine.leases.read(), request));
+    let right = call
+        .begin_read(|user| authorize::txn(&user.as_in_etcd_3_6(), &engine.leases.read(), request));
     // No row reaches the client from here.
     drop(right.await?);
     let request = request.clone();

@@ -251,7 +251,8 @@ async fn inverted_ranges(mixed: &Mixed, seed: u64) -> Result<()> {
     let mut rng = Rng::with_seed(seed);
     let key = |number: u8| format!("i{number:02}");
     let root = mixed.enable_users(ETCD).await?;
-    let mut numbers: Vec<u8> = (0..KEYS).collect();
+    // The versions differ in the order of permissions with the same start.
+    let mut numbers: Vec<u8> = (0..KEYS).map(|number| number / 3 * 3).collect();
     rng.shuffle(&mut numbers);
     let roles = numbers.chunks(5).enumerate();
     let roles: Vec<_> = roles
@@ -269,7 +270,7 @@ async fn inverted_ranges(mixed: &Mixed, seed: u64) -> Result<()> {
                 perm: Some(Permission {
                     perm_type: 2,
                     key: key(*number).into(),
-                    range_end: key(number + rng.u8(1..3)).into(),
+                    range_end: key(number + rng.u8(1..7)).into(),
                 }),
             };
             call("/etcdserverpb.Auth/RoleGrantPermission", grant)

@@ -26,7 +26,14 @@ use crate::differential::users::{Call, GrantCounts, call, enabling, login, pick,
 
 const CLIENTS: u64 = 8;
 const CALLERS: [&str; 8] = [
-    "root", "root", "root", "root", "ann", "ann", "bob", "nobody",
+    "root",
+    "root",
+    "root",
+    "root",
+    "ann",
+    "ann",
+    "bob",
+    "anonymous",
 ];
 /// A cluster that leaves so many requests of a round without an answer has stopped.
 const UNAVAILABLE_MAX: usize = 40;
@@ -241,7 +248,7 @@ impl Shared {
         self.count(&answer, is_txn && mixed.version.is_3_6());
         match (&answer, &mut grants) {
             (Ok(_), Some(grants)) => grants.count(call)?,
-            (Err(status), _) if needs_login(status) && caller != "nobody" => {
+            (Err(status), _) if needs_login(status) && caller != "anonymous" => {
                 let _refused = self.ask(mixed, member, "", &login(caller, "one")).await?;
             }
             _ => {}

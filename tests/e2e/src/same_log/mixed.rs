@@ -181,7 +181,7 @@ impl Mixed {
     /// Waits until all members have applied what is committed. A login does that before anything
     /// else, also if it fails.
     pub(super) async fn catch_up(&self) {
-        let login = login("nobody", "");
+        let login = login("anonymous", "");
         for member in 0..self.clients.len() {
             let _refused = self.ask(member, None, &login).await;
         }

@@ -98,6 +98,20 @@ fn an_inverted_range_is_judged_by_the_shape_of_the_permissions() {
     assert_eq!(found, [None, None]);
 }
 
+/// The second permission goes to the left of the first in 3.7, and to its right in 3.6. So after
+/// the third, another one is at the top.
+#[test]
+fn the_shape_of_the_permissions_depends_on_the_version() {
+    let rights = "user add root JDJhJA==, user grant root root, user add ann JDJhJA==, \
+        role add r, role grant r write b..z, role add s, role grant s write b..c, \
+        role grant s write x, user grant ann r, user grant ann s, auth enable";
+    for (version, refusal) in [("3.6.0", Some(ApiError::PermissionDenied)), ("3.7.0", None)] {
+        let mut sessions = both(&format!("version {version}, {rights}"));
+        let found = refusals(&mut sessions, "as ann txn then put b 1 ; delete d..a");
+        assert_eq!(found, [None, refusal], "{version}");
+    }
+}
+
 #[test]
 fn logins_are_told_apart_by_their_length() {
     let [mut old, mut new] = both(USERS);
@@ -188,14 +202,14 @@ fn the_proposer_checks_the_ranges_of_the_branch_that_would_run() {
 #[test]
 fn hashes_of_passwords_are_read_like_go_reads_them() {
     let mut sessions = both("user add ann JDJhJA==");
-    let nobody = AuthInfo::default;
+    let anonymous = AuthInfo::default;
     let add = Request::AuthUserAdd(AuthUserAddRequest {
         name: "bob".into(),
         options: Some(UserAddOptions { no_password: true }),
         ..AuthUserAddRequest::default()
     });
     for session in &mut sessions {
-        apply(session, nobody(), add.clone()).unwrap();
+        apply(session, anonymous(), add.clone()).unwrap();
     }
     for (name, hash, accepted) in [
         ("ann", "JDJhJA==", [true, true]),
@@ -210,7 +224,7 @@ fn hashes_of_passwords_are_read_like_go_reads_them() {
             hashed_password: hash.into(),
             ..AuthUserChangePasswordRequest::default()
         });
-        let applied = |session| apply(session, nobody(), change.clone()).unwrap();
+        let applied = |session| apply(session, anonymous(), change.clone()).unwrap();
         let found = sessions.each_mut().map(applied).map(|a| a.answer.is_ok());
         assert_eq!(found, accepted, "{hash:?}");
         let ann = sessions[1].store.cluster.auth.user("ann").unwrap();
