@@ -1,8 +1,10 @@
 //! etcd's own end-to-end tests, run with ferrod and ferroctl under the names of etcd's programs.
 //!
-//! The lists in `tests/judges` name the tests that must pass, and those that need a feature that
-//! ferrod does not have yet. The number of passes is checked, because these tests are silently
-//! skipped if something is missing.
+//! The lists in `tests/judges` name the tests that must pass, and with a reason those that cannot.
+//! A name may go on with a regular expression for each level of subtests, as in `go test -run`.
+//! Passes are counted, because these tests are silently skipped if something is missing.
+
+mod programs;
 
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -12,7 +14,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::binaries;
 
-/// Packages of tests. Each has a list in `tests/judges`.
+use programs::Side;
+
+/// Packages of tests. Each has its lists in `tests/judges`.
 const PACKAGES: [&str; 2] = ["common", "e2e"];
 
 /// The tests listen on fixed ports, so each has a network of its own.
@@ -24,13 +28,17 @@ pub struct Options {
     /// Only tests whose name contains one of these
     #[arg(long, value_delimiter = ',')]
     pub only: Vec<String>,
-    /// Runs the tests that wait for a feature instead, and fails if one passes: its line is out of
-    /// date
+    /// Runs the tests that are listed with a reason instead, and fails if one passes: its line is
+    /// out of date
     #[arg(long)]
     pub waiting: bool,
     /// Runs the real etcd of `cargo xtask install` instead: what fails there says nothing
     #[arg(long)]
     pub reference: bool,
+    /// Runs the tests of mixed versions instead, with this etcd 3.6 as the last release, or with
+    /// this etcd 3.7 as the current one and ferrod as the last
+    #[arg(long, conflicts_with = "reference")]
+    pub etcd: Option<PathBuf>,
     /// How many run at the same time. They mostly wait
     #[arg(long, default_value_t = 3)]
     pub jobs: usize,
@@ -49,6 +57,31 @@ struct Line<'a> {
     waits_for: Option<&'a str>,
 }
 
+/// How the tests that one line names have ended.
+#[derive(Debug, PartialEq, Eq)]
+struct Tally {
+    passes: usize,
+    /// Failed or skipped.
+    others: usize,
+}
+
+impl Tally {
+    /// Counts only at the level that `test` names, because a test passes if none of its subtests
+    /// has run.
+    fn of(test: &str, output: &str) -> Tally {
+        let level = |name: &str| name.matches('/').count();
+        let count = |mark: &str| {
+            let lines = output.lines().map(str::trim_start);
+            let names = lines.filter_map(|line| line.strip_prefix(mark));
+            names.filter(|name| level(name) == level(test)).count()
+        };
+        Tally {
+            passes: count("--- PASS: "),
+            others: count("--- FAIL: ") + count("--- SKIP: "),
+        }
+    }
+}
+
 /// Runs the chosen tests.
 ///
 /// # Errors
@@ -57,13 +90,11 @@ pub fn run(options: &Options) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let programs = folder.path().join("bin");
     std::fs::create_dir(&programs)?;
-    for program in ["etcd", "etcdctl", "etcdutl"] {
-        let target = match (options.reference, program) {
-            (true, _) => binaries::etcd(program)?,
-            (false, "etcd") => binaries::ferrod()?,
-            (false, _) => binaries::ferroctl()?,
-        };
-        symlink(std::path::absolute(target)?, programs.join(program))?;
+    let side = options.etcd.as_deref().map(Side::opposite).transpose()?;
+    match side.zip(options.etcd.as_deref()) {
+        Some((side, etcd)) => programs::mixed(&programs, side, etcd)?,
+        None if options.reference => programs::of_etcd(&programs)?,
+        None => programs::of_ferrod(&programs)?,
     }
     // Some look for their certificates beside the folder in which they run.
     let fixtures = binaries::target_dir().join("tools/processes/fixtures");
@@ -71,15 +102,25 @@ pub fn run(options: &Options) -> Result<()> {
         std::path::absolute(fixtures)?,
         folder.path().join("fixtures"),
     )?;
-    let chosen = chosen(options)?;
+    let chosen = chosen(options, side)?;
     let next = AtomicUsize::new(0);
+    let total = AtomicUsize::new(0);
     let run_some = || -> Result<Vec<String>> {
         let mut wrong = Vec::new();
-        while let Some(Chosen { package, test }) = chosen.get(next.fetch_add(1, Ordering::Relaxed))
-        {
-            let passed = passes(package, test, &programs, folder.path())?;
+        while let Some(one) = chosen.get(next.fetch_add(1, Ordering::Relaxed)) {
+            let Chosen { package, test } = one;
+            let output = output_of(one, side.is_some(), &programs, folder.path())?;
+            let Tally { passes, others } = Tally::of(test, &output);
+            total.fetch_add(passes, Ordering::Relaxed);
+            let passed = passes > 0 && others == 0 && output.lines().any(|line| line == "PASS");
             let outcome = if passed { "passes" } else { "does not pass" };
-            println!("{package} {test}: {outcome}");
+            let all = passes + others;
+            println!("{package} {test}: {outcome} ({passes} of {all})");
+            if !passed {
+                let is_telling = |line: &&str| line.contains("rror") || line.contains("--- FAIL");
+                let lines = output.lines().filter(is_telling);
+                lines.take(5).for_each(|line| println!("  {line}"));
+            }
             if passed == options.waiting {
                 wrong.push(test.clone());
             }
@@ -95,17 +136,20 @@ pub fn run(options: &Options) -> Result<()> {
     });
     let wrong = wrong?.concat();
     let right = chosen.len() - wrong.len();
-    println!("judges: {right} as listed, {} not", wrong.len());
+    println!(
+        "judges: {right} as listed, {} not; {} tests and subtests passed",
+        wrong.len(),
+        total.into_inner()
+    );
     ensure!(wrong.is_empty(), "not as listed: {}", wrong.join(", "));
     Ok(())
 }
 
 /// The tests of all packages that the options choose.
-fn chosen(options: &Options) -> Result<Vec<Chosen>> {
+fn chosen(options: &Options, side: Option<Side>) -> Result<Vec<Chosen>> {
     let mut chosen = Vec::new();
     for package in PACKAGES {
-        let list = format!("tests/judges/{package}.txt");
-        let list = std::fs::read_to_string(binaries::workspace().join(list))?;
+        let list = list_of(package, side)?;
         let is_named = |test: &str| {
             options.only.is_empty() || options.only.iter().any(|only| test.contains(only))
         };
@@ -117,6 +161,21 @@ fn chosen(options: &Options) -> Result<Vec<Chosen>> {
         }));
     }
     Ok(chosen)
+}
+
+/// With an etcd, the list consists of what holds on either side and what holds on this one.
+fn list_of(package: &str, side: Option<Side>) -> Result<String> {
+    let read = |suffix: &str| {
+        let path = format!("tests/judges/{package}{suffix}.txt");
+        std::fs::read_to_string(binaries::workspace().join(&path)).context(path)
+    };
+    match side {
+        None => read(""),
+        Some(side) => {
+            let own = read(&format!("-with-{}", side.etcd_version()))?;
+            Ok(format!("{}\n{own}", read("-mixed")?))
+        }
+    }
 }
 
 fn parse(list: &str) -> impl Iterator<Item = Line<'_>> {
@@ -135,11 +194,12 @@ fn parse(list: &str) -> impl Iterator<Item = Line<'_>> {
     })
 }
 
-fn passes(package: &str, test: &str, programs: &Path, folder: &Path) -> Result<bool> {
+/// Runs a test, and returns what it has printed.
+fn output_of(chosen: &Chosen, mixed: bool, programs: &Path, folder: &Path) -> Result<String> {
+    let Chosen { package, test } = chosen;
     let tools: PathBuf = binaries::target_dir().join("tools/processes");
     // They write beside themselves, and what one leaves breaks the next.
-    let work = folder.join(test);
-    std::fs::create_dir(&work)?;
+    let work = tempfile::tempdir_in(folder)?;
     let output = Command::new("unshare")
         .args([
             "--user",
@@ -156,8 +216,9 @@ fn passes(package: &str, test: &str, programs: &Path, folder: &Path) -> Result<b
         .arg("--cert-dir")
         .arg(std::path::absolute(tools.join("fixtures"))?)
         .args(["-test.v", "-test.timeout=3m", "-test.run"])
-        .arg(format!("^{test}$"))
-        .env("E2E_TEST_MINIMAL", "true")
+        .arg(format!("^{}$", test.replace('/', "$/^")))
+        // The minimal set of clusters has no mixed ones.
+        .env("E2E_TEST_MINIMAL", (!mixed).to_string())
         .current_dir(&work)
         .output()
         .context("run unshare")?;
@@ -167,12 +228,7 @@ fn passes(package: &str, test: &str, programs: &Path, folder: &Path) -> Result<b
         "{package} cannot be run, `cargo xtask install processes` builds it: {}",
         String::from_utf8_lossy(&output.stderr)
     );
-    let passed = text.contains(&format!("--- PASS: {test} "));
-    if !passed {
-        let lines: Vec<&str> = text.lines().filter(|l| l.contains("rror")).collect();
-        lines.iter().take(5).for_each(|line| println!("  {line}"));
-    }
-    Ok(passed)
+    Ok(text.into_owned())
 }
 
 #[cfg(test)]
@@ -185,5 +241,14 @@ mod tests {
         let (a, b) = (("TestA", None), ("TestB", Some("TLS")));
         let expected = [a, b].map(|(test, waits_for)| Line { test, waits_for });
         assert_eq!(lines, expected);
+    }
+
+    #[test]
+    fn only_the_subtests_that_a_line_names_are_counted() {
+        let output = "--- PASS: TestA (1s)\n  --- PASS: TestA/b (1s)\n  --- SKIP: TestA/c (0s)\n";
+        let tally = |passes, others| Tally { passes, others };
+        assert_eq!(Tally::of("TestA", output), tally(1, 0));
+        assert_eq!(Tally::of("TestA/.*", output), tally(1, 1));
+        assert_eq!(Tally::of("TestA/.*/d", output), tally(0, 0));
     }
 }

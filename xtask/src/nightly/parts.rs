@@ -104,6 +104,10 @@ const MIXED: &[EndToEnd] = &[
     ("faults with two etcds", "cluster --etcds=2 --rounds=2"),
 ];
 
+/// Runs only with the newest patch of each minor version: etcd's tests take the step from ferrod to
+/// an etcd 3.7 with a lower patch number for a downgrade.
+const MIXED_JUDGES: EndToEnd = ("judges of mixed versions", "judges");
+
 /// The parts whose one suite needs a tool that the others do not.
 const WITH_TOOL: [(&str, &str, EndToEnd); 3] = [
     ("life-cycle", "released", ("life cycle", "life-cycle")),
@@ -251,7 +255,10 @@ fn mixed(root: &Path, version: &str) -> Part {
     let etcd = install::folder(root, Tool::EtcdPeers)
         .join(version)
         .join("etcd");
-    let suites = MIXED.iter().map(|suite| {
+    let minor = version.trim_end_matches(|c: char| c.is_ascii_digit());
+    let newest = ETCD_PEERS.into_iter().rfind(|peer| peer.starts_with(minor));
+    let judges = (newest == Some(version)).then_some(&MIXED_JUDGES);
+    let suites = MIXED.iter().chain(judges).map(|suite| {
         let mut suite = end_to_end(root, suite);
         for command in &mut suite.commands {
             command.arg("--etcd").arg(&etcd);
