@@ -15,7 +15,8 @@ start() {
   await curl -fsS http://10.0.0.1:2379/health
 }
 
-ctl() { etcdctl --endpoints=http://10.0.0.1:2379 "$@"; }
+endpoint=http://10.0.0.1:2379
+ctl() { etcdctl --endpoints="$endpoint" "$@"; }
 
 # All keys with their revisions and leases, the hash of their history, and the users.
 content() {
@@ -126,6 +127,6 @@ await grep -q 'ready to serve client requests' m4.log
 sleep 6
 block 'member promote'
 unset ETCDCTL_ENDPOINTS
-ctl() { etcdctl --endpoints=http://10.0.0.4:2379 "$@"; }
+endpoint=http://10.0.0.4:2379
 await ctl endpoint health
 has latest

@@ -20,7 +20,7 @@ Usage:
 
   ferrod --config-file PATH
     Start a server from a configuration file. Other flags and environment variables are ignored,
-    except for --max-cluster-level, --raft-read-timeout and --raft-write-timeout.
+    except for --max-cluster-level, --max-cluster-version, --raft-read-timeout and --raft-write-timeout.
 
   ferrod gateway
     Forward TCP connections to the members of a cluster.

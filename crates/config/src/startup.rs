@@ -328,6 +328,21 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// Likewise, because a version that has risen by mistake closes the way back to etcd 3.6.
+    fn keep_version_max(&self, by_flags: &FlagSettings, settings: &mut FlagSettings) {
+        let by_variable = environment::present(&self.input.variables, "ETCD_MAX_CLUSTER_VERSION");
+        let version = &mut settings.options.max_cluster_version;
+        let limits = [
+            version.as_str(),
+            &by_flags.options.max_cluster_version,
+            by_variable.unwrap_or_default(),
+        ];
+        let given = limits.into_iter().filter(|limit| !limit.is_empty());
+        // An invalid one comes first, so that it is reported.
+        let lowest = given.min_by_key(|limit| (validate::CLUSTER_VERSIONS.contains(limit), *limit));
+        *version = lowest.unwrap_or_default().to_owned();
+    }
+
     fn read_file(&mut self, path: &str, by_flags: &FlagSettings) -> Result<FlagSettings, Stop> {
         let bytes = (self.input.read_file)(Path::new(path)).map_err(|source| {
             refused(file::Error::Read {
@@ -346,6 +361,7 @@ impl Reader<'_> {
             error => refused(error),
         })?;
         self.keep_level_max(by_flags, &mut settings)?;
+        self.keep_version_max(by_flags, &mut settings);
         self.events
             .push(DeferredEvent::new(Level::Info, LOADED_FILE).field("path", path));
         let ignored = ignored_security::warnings(&settings, by_flags, &self.input.variables);

@@ -6,6 +6,9 @@ use crate::options::{DEFAULT_INITIAL_CLUSTER, Options};
 use crate::sources::FlagSettings;
 use crate::{MemberUrl, StartError, compaction, security};
 
+/// The values of `--max-cluster-version`.
+pub(crate) const CLUSTER_VERSIONS: [&str; 2] = ["3.6", "3.7"];
+
 const ELECTION_TIMEOUT_MAX_MS: u64 = 50_000;
 
 /// Checks the flags, after clearing defaults that do not apply together with other flags.
@@ -35,7 +38,8 @@ pub(crate) fn check(settings: &mut FlagSettings) -> Result<(), StartError> {
             options.max_learners
         ));
     }
-    if !["", "3.6", "3.7"].contains(&options.max_cluster_version.as_str()) {
+    let version_max = options.max_cluster_version.as_str();
+    if !version_max.is_empty() && !CLUSTER_VERSIONS.contains(&version_max) {
         return refuse(format!(
             "--max-cluster-version must be 3.6 or 3.7 (set to {:?})",
             options.max_cluster_version

@@ -105,6 +105,12 @@ impl Exchange {
             let text = "another conversion of this directory was interrupted just now: try again";
             return Err(ferrod_datadir::Error::InUse(text.to_owned()).into());
         }
+        if places.guard.is_dir() && !names(&places.guard)?.is_empty() {
+            return Err(Error::Unsupported(format!(
+                "the conversion needs the name {}, which only the proxy of etcd 2 used: move it away",
+                places.guard.display()
+            )));
+        }
         check_space(&places.member.dir, member_bytes.saturating_add(log_bytes))?;
         check_space(&places.log.dir, log_bytes)?;
         let decided = places
@@ -131,13 +137,19 @@ impl Exchange {
     }
 }
 
+/// The free space that a conversion asks for, to copy so many bytes.
+#[must_use]
+pub fn space_needed(bytes: u64) -> u64 {
+    bytes.saturating_add(SPARE_BYTES)
+}
+
 /// Checks that a copy of this size fits on the disk of a directory.
 ///
 /// # Errors
 /// [`Error::Unsupported`] with both numbers.
 pub fn check_space(dir: &Path, bytes: u64) -> Result<(), Error> {
     let free = fs4::available_space(dir).map_err(|error| Error::file("statfs", dir, error))?;
-    let needed = bytes.saturating_add(SPARE_BYTES);
+    let needed = space_needed(bytes);
     if needed <= free {
         return Ok(());
     }

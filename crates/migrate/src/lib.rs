@@ -32,7 +32,7 @@ pub use etcd_directory::in_place::EtcdMember;
 pub use etcd_directory::storage_version::{VersionChange, set_storage_version};
 pub use etcd_directory::to_etcd::{ToEtcd, to_etcd};
 pub use etcd_directory::{Migrated, migrate};
-pub use exchange::{ConversionProgress, ConversionStep, check_space, resume};
+pub use exchange::{ConversionProgress, ConversionStep, check_space, resume, space_needed};
 pub use import::{CopyProgress, open_database, try_conversion};
 pub use restore::{Restore, Restored};
 pub use stopped::{CopiedMember, CopyReport};

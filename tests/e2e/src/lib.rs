@@ -40,6 +40,7 @@ pub mod mixed;
 pub mod neighbours;
 pub mod operation;
 pub mod pods;
+mod program_pair;
 pub mod protection;
 pub mod proxies;
 pub mod released;

@@ -119,7 +119,7 @@ pub(crate) const FLAGS: &[Flag] = &[
     flag("max-cluster-level", FlagGroup::Clustering, Field::Unsigned(|o| &mut o.max_cluster_level),
         "Highest level that the cluster may be raised to (0 means no limit). Set it during an upgrade to\nkeep a rollback possible. Applies even with --config-file."),
     flag("max-cluster-version", FlagGroup::Clustering, Field::Text(|o| &mut o.max_cluster_version),
-        "Highest version that the cluster may be raised to: 3.6 or 3.7. Set it to 3.6 on all members to keep\nthe way back to etcd 3.6 open."),
+        "Highest version that the cluster may be raised to: 3.6 or 3.7. Set it to 3.6 on all members to keep\nthe way back to etcd 3.6 open. Applies even with --config-file."),
     flag("pre-vote", FlagGroup::Clustering, Field::Bool(|o| &mut o.pre_vote),
         "Check that an election can be won before starting it, so that a member that was cut off does not\ndisrupt the leader."),
     flag("auto-compaction-retention", FlagGroup::Clustering, Field::Text(|o| &mut o.auto_compaction_retention),

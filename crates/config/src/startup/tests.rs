@@ -212,6 +212,25 @@ fn the_level_is_held_beside_a_file() {
 }
 
 #[test]
+fn the_version_is_held_beside_a_file() {
+    let version_max = |flag: &str, variable: &str| {
+        let variables = [("ETCD_MAX_CLUSTER_VERSION", variable)];
+        let mut input = input(&["--config-file=f", flag], &variables);
+        input.read_file = |_| Ok(b"max-cluster-version: '3.7'\n".to_vec());
+        prepared(&input).outcome.ok()?.cluster_version_max
+    };
+    assert_eq!(version_max("--name=x", "").unwrap(), "3.7");
+    assert_eq!(version_max("--max-cluster-version=3.6", "").unwrap(), "3.6");
+    assert_eq!(version_max("--name=x", "3.6").unwrap(), "3.6");
+    assert_eq!(version_max("--name=x", "v3.6"), None);
+
+    let mut unquoted = input(&["--config-file=f"], &[]);
+    unquoted.read_file = |_| Ok(b"max-cluster-version: 3.6\n".to_vec());
+    let config = prepared(&unquoted).outcome.unwrap();
+    assert_eq!(config.cluster_version_max.unwrap(), "3.6");
+}
+
+#[test]
 fn a_file_replaces_flags_and_variables() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("c.yaml");

@@ -121,9 +121,7 @@ impl EtcdMember {
 
 /// Refuses a version with which ferrod cannot be a member.
 fn cluster_version(database: &EtcdDatabase, dirs: &Directories) -> Result<MinorVersion, Error> {
-    let mut rows = database.rows(Bucket::Cluster);
-    let row = rows.find(|(key, _)| key[..] == *CLUSTER_VERSION);
-    let version = row.and_then(|(_, text)| MinorVersion::parse(std::str::from_utf8(text).ok()?));
+    let version = stored_version(database);
     let dir = dirs.data_dir.display();
     let all_at_once =
         format!("stop all members and run `ferroctl migrate --data-dir {dir}` on each");
@@ -144,6 +142,12 @@ fn cluster_version(database: &EtcdDatabase, dirs: &Directories) -> Result<MinorV
             "its cluster has version {version}, which is newer than this ferrod: first downgrade the cluster to etcd 3.7"
         ))),
     }
+}
+
+pub(super) fn stored_version(database: &EtcdDatabase) -> Option<MinorVersion> {
+    let mut rows = database.rows(Bucket::Cluster);
+    let (_, text) = rows.find(|(key, _)| key[..] == *CLUSTER_VERSION)?;
+    MinorVersion::parse(std::str::from_utf8(text).ok()?)
 }
 
 fn check_quota(used: u64, quota: Option<u64>) -> Result<(), Error> {

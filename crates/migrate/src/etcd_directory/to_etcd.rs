@@ -19,7 +19,7 @@ use ferrod_raftlog::{Entry, EntryKind, HardState, Identity, SnapshotMeta, is_new
 use ferrod_snapshot::{Backup, V2Member, v2_store_json};
 use ferrod_store::{Cluster, ClusterLevel, MinorVersion, Store};
 
-use super::{etcd_log, snap_file};
+use super::{etcd_log, in_place, snap_file};
 use crate::error::{Error, require};
 use crate::exchange::{self, ConversionProgress, ConversionStep, Exchange};
 use crate::{import, stopped};
@@ -56,7 +56,7 @@ pub fn to_etcd(
     exchange::resume(dirs, progress)?;
     let member_dir = dirs.member_dir();
     if ferrod_datadir::is_etcds(dirs)? {
-        return Ok(ToEtcd::WasEtcds);
+        return check_etcds_version(target, &member_dir).map(|()| ToEtcd::WasEtcds);
     }
     if is_empty(dirs)? {
         return Ok(ToEtcd::WasEmpty);
@@ -179,6 +179,18 @@ fn check_version(target: MinorVersion, cluster: &Cluster, entries: &[Entry]) -> 
     Err(Error::Unsupported(format!(
         "etcd {target} does not start on data with the cluster version {highest}: {advice}"
     )))
+}
+
+/// Likewise for a directory that is etcd's already. If it cannot be read, that is for etcd to report.
+fn check_etcds_version(target: MinorVersion, member_dir: &Path) -> Result<(), Error> {
+    let database = import::open_database(&layout::etcd_database(member_dir)).ok();
+    match database.as_ref().and_then(in_place::stored_version) {
+        Some(version) if version > target => Err(Error::Unsupported(format!(
+            "this is a data directory of etcd {version}, on which etcd {target} does not start: start etcd {version} or ferrod, \
+             and run `ferroctl downgrade enable {target}` first"
+        ))),
+        _ => Ok(()),
+    }
 }
 
 fn version_in(entry: &Entry) -> Option<MinorVersion> {

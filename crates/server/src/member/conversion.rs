@@ -117,6 +117,13 @@ fn convert(member: EtcdMember, config: &Config) -> Result<(), ferrod_migrate::Er
         "cluster-version" = %member.cluster_version(),
         "converting the data directory of etcd"
     );
+    if let Ok(target) = layout::etcd_snap_dir(&config.member_dir()).read_link() {
+        tracing::warn!(
+            "etcd-database" = %target.display(),
+            "new-database" = %config.member_dir().display(),
+            "member/snap is a link: it is removed, and etcd's database stays behind, never to be used again"
+        );
+    }
     let clock = RealClock::new();
     let began = clock.now();
     let (mut logged_at, mut checked_bytes) = (began, 0);
@@ -136,9 +143,10 @@ fn convert(member: EtcdMember, config: &Config) -> Result<(), ferrod_migrate::Er
             }
         }
     })?;
+    let backup = config.member_dir().join(layout::ETCD_BACKUP);
     tracing::info!(
         took = %ferrod_gotext::GoDuration::from(clock.now() - began),
-        backup = %config.member_dir().join(layout::ETCD_BACKUP).display(),
+        backup = backup.exists().then(|| tracing::field::display(backup.display())),
         "converted the data directory; `ferroctl migrate --to-etcd` converts it back"
     );
     Ok(())

@@ -14,7 +14,7 @@ use ferrod_harness::{Cluster, Load, PATIENCE, Program, block_on};
 use super::foreign::Foreign;
 use super::subscribers::Subscribers;
 use super::{judge, start_load};
-use crate::in_place::{ProgramPair, succeeds};
+use crate::program_pair::{ProgramPair, succeeds};
 
 /// Writes between two changes.
 const WRITES: u64 = 100;

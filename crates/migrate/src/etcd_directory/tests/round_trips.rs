@@ -411,6 +411,27 @@ fn files_of_the_operator_stay() {
 }
 
 #[test]
+fn a_directory_of_a_newer_etcd_is_not_called_ready() {
+    let newer = Etcd {
+        version: "3.7.0",
+        ..Etcd::default()
+    };
+    let (folder, dirs) = newer.write();
+    let text = refusal(&folder, || to_etcd(&dirs, "3.6", &mut |_| {}));
+    assert!(text.contains("downgrade enable 3.6"), "{text}");
+}
+
+#[test]
+fn data_of_the_v2_proxy_are_named_before_the_copy() {
+    let (folder, dirs) = Etcd::default().write();
+    let proxy = dirs.data_dir.join(layout::CONVERSION_GUARD);
+    fs::create_dir(&proxy).unwrap();
+    fs::write(proxy.join("cluster"), "{}").unwrap();
+    let text = refusal(&folder, || start(&dirs));
+    assert!(text.contains("move it away"), "{text}");
+}
+
+#[test]
 fn the_way_back_is_harmless_when_repeated() {
     let (folder, dirs) = Etcd::default().converted();
     let back = |dirs: &Directories| to_etcd(dirs, "3.6", &mut |_| {});

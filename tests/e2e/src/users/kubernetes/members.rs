@@ -96,7 +96,7 @@ impl Members {
         if server == Server::Etcd36 {
             let mut back = Command::new(binaries::ferroctl()?);
             back.args(["migrate", "--to-etcd=3.6", "--data-dir"]);
-            crate::in_place::succeeds(back.arg(self.machines[member].path("/var/lib/ferrod")))?;
+            crate::program_pair::succeeds(back.arg(self.machines[member].path("/var/lib/ferrod")))?;
         }
         self.servers[member] = server;
         self.restart(member)?;

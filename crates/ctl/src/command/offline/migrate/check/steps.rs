@@ -34,7 +34,7 @@ pub(super) fn of(survey: &Survey) -> Vec<String> {
         format!("Save a backup: ferroctl --endpoints={endpoint} snapshot save before-ferrod.db"),
         format!(
             "Make sure that more than {} is free beside each data directory.",
-            format_size(survey.largest_database())
+            format_size(ferrod_migrate::space_needed(survey.largest_database()))
         ),
     ];
     let flags = match survey.cluster_version().as_deref() {
@@ -89,7 +89,7 @@ pub(super) fn way_back(survey: &Survey) -> Option<String> {
         format!("--data-dir {}", dirs.data_dir.display())
     });
     if dirs.iter().any(|dirs| dirs.wal_dir.is_some()) {
-        let wal_dir = common.map_or("DIR".into(), |dirs| dirs.wal_dir());
+        let wal_dir = common.map_or("WAL_DIR".into(), |dirs| dirs.wal_dir());
         places += &format!(" --wal-dir {}", wal_dir.display());
     }
     Some(format!(
