@@ -149,11 +149,11 @@ impl PasswordWork {
         work: impl FnOnce(&Passwords) -> R + Send + 'static,
     ) -> Result<R, RequestError> {
         let passwords = self.passwords.clone();
-        let done = tokio::task::spawn_blocking(move || {
-            let _permits = permits;
-            work(&passwords)
-        });
-        done.await.map_err(|_| ApiError::Stopped.into())
+        // The permits return with the result, so that later calls cannot overtake a thread that is
+        // preempted between its work and its answer.
+        let done = tokio::task::spawn_blocking(move || (work(&passwords), permits));
+        let (result, _permits) = done.await.map_err(|_| ApiError::Stopped)?;
+        Ok(result)
     }
 }
 
