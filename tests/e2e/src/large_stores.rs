@@ -158,14 +158,15 @@ pub fn lives_compressed(ferrod: &Path, ferroctl: &Path) -> Result<()> {
 pub fn format_waits_for_the_level(ferrod: &Path) -> Result<()> {
     run_test(async |folder| {
         let mut cluster = Cluster::new(Program::new(ferrod), folder, 1)?;
+        let highest = ClusterLevel::SUPPORTED.0;
         let stages = [
             (&[HOLD][..], 1, "format 1\n"),
             (
                 &["--max-cluster-level=0", "--backend-compression=false"],
-                3,
+                highest,
                 "format 1\n",
             ),
-            (&["--backend-compression=true"], 3, "format 2\n"),
+            (&["--backend-compression=true"], highest, "format 2\n"),
         ];
         for (number, (flags, level, format)) in stages.into_iter().enumerate() {
             cluster.configure(|_, setup| flags.iter().fold(setup, |setup, flag| setup.flag(*flag)));

@@ -27,6 +27,8 @@ pub(super) fn foreign_directory(ground: &Ground) -> Result<Ended> {
     let member = theirs.start()?;
     fill(&member, 3)?;
     member.stop()?;
+    // A whole directory would be converted.
+    std::fs::remove_file(theirs.data_dir().join("member/snap/db"))?;
     let before = contents(&theirs.data_dir())?;
     let output = ends(&mut ground.setup()?.command())?;
     refuses(&output, &["etcd", "foreign", "not a ferrod", "unknown"])?;
