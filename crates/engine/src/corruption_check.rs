@@ -24,6 +24,7 @@
 mod beside_etcd;
 mod comparison;
 mod digests;
+mod etcd_members;
 mod hashes;
 mod hashing;
 mod joining;

@@ -8,6 +8,7 @@ pub(crate) mod log;
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use ferrod_node::{ConfChange, ConfChangeKind, DropReason};
 use ferrod_proto::ApiError;
@@ -31,6 +32,7 @@ pub enum ConfChangeOutcome {
 #[derive(Debug, Default)]
 pub struct ConfChanges {
     waiting: Mutex<HashMap<u64, oneshot::Sender<ConfChangeOutcome>>>,
+    decided: AtomicU64,
 }
 
 /// A wait for a membership change, which ends when this is dropped.
@@ -60,6 +62,15 @@ impl ConfChanges {
             let _gone = waiting.send(ending);
             true
         })
+    }
+
+    /// How many changes this member has accepted or refused since it started.
+    pub fn decided(&self) -> u64 {
+        self.decided.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn count_decided(&self) {
+        self.decided.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Ends all waits, because a snapshot has replaced the entries among which the changes may be.

@@ -301,6 +301,7 @@ impl Replica {
             &cluster.members,
             verdict,
         );
+        self.parts.conf_changes.count_decided();
         self.update_own_membership();
     }
 

@@ -44,6 +44,8 @@ pub enum Scenario {
     OtherHistory,
     /// A ferrod that counts other members stops.
     OtherMembers,
+    /// Two ferrods that count other learners than the only etcd keep the cluster running.
+    NeededMembers,
     /// A ferrod whose flags do not fit its addition says so, and joins with the right ones.
     WrongFlags,
     /// A damaged ferrod does not recover from the others.
@@ -99,6 +101,7 @@ pub fn run(options: &Options) -> Result<()> {
             Scenario::OtherKeys => differences::keys(&programs, folder).await,
             Scenario::OtherHistory => differences::history(&programs, folder).await,
             Scenario::OtherMembers => differences::members(&programs, folder).await,
+            Scenario::NeededMembers => differences::needed_members(&programs, folder).await,
             Scenario::WrongFlags => differences::flags(&programs, folder).await,
             Scenario::Damage => differences::damage(&programs, folder).await,
         });

@@ -6,8 +6,6 @@
 //! A ferrod that differs stops, without an alarm and without a recovery. An alarm would stop the
 //! whole cluster, and the others can go on without it.
 
-use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -21,7 +19,7 @@ use super::verdict::{HashVerdict, PeerHash, compare_hashes};
 use super::{CorruptionChecker, HashPoint, newest};
 
 /// Interval of looking whether there is something to compare.
-const INTERVAL: Duration = Duration::from_millis(500);
+pub(super) const INTERVAL: Duration = Duration::from_millis(500);
 
 /// Limit of the attempts to compare the newest state before serving. A compaction in between makes
 /// one fail.
@@ -36,9 +34,6 @@ const COMPACTION_ATTEMPTS_MAX: u32 = 4;
 /// An etcd that is asked before its compaction has ended scans its whole store in vain. So it gets a
 /// second for each so many bytes.
 const COMPACTED_BYTES_PER_SECOND: u64 = 16 << 20;
-
-/// Whether each member is a learner.
-type Roles = BTreeMap<u64, bool>;
 
 /// What to do about the hashes of a cluster with an etcd.
 #[derive(Debug, PartialEq, Eq)]
@@ -146,7 +141,7 @@ impl CorruptionChecker {
         true
     }
 
-    fn connected_etcds(&self) -> Vec<MemberId> {
+    pub(super) fn connected_etcds(&self) -> Vec<MemberId> {
         let mut etcds = self.engine.etcd_members();
         etcds.retain(|id| self.engine.peers.active_since(*id).is_some());
         etcds
@@ -281,65 +276,6 @@ impl CorruptionChecker {
              directory for a report, remove the member, and add it again with an empty one"
         ));
     }
-
-    /// Stops this member as soon as it has other members than the etcds, because it then has other
-    /// quorums.
-    pub async fn follow_members(&self) -> Infallible {
-        let (mut compared, mut has_differed) = (Roles::new(), false);
-        loop {
-            tokio::time::sleep(INTERVAL).await;
-            let own = self.roles();
-            if own == compared || !own.contains_key(&self.engine.member.0) {
-                continue;
-            }
-            let theirs = self.roles_at_etcds(&own).await;
-            if theirs.contains(&own) {
-                (compared, has_differed) = (own, false);
-            } else if let Some(theirs) = theirs.first()
-                && std::mem::replace(&mut has_differed, true)
-            {
-                let (own, theirs) = (describe_roles(&own), describe_roles(theirs));
-                let difference = format!(
-                    "it has the members {own}, and etcd has {theirs} (is --max-learners the same on all?)"
-                );
-                self.stop_beside_etcd(&difference);
-                return std::future::pending().await;
-            }
-        }
-    }
-
-    fn roles(&self) -> Roles {
-        let cluster = self.engine.cluster.load();
-        let members = cluster.members.present.values();
-        members
-            .map(|member| (member.id, member.is_learner))
-            .collect()
-    }
-
-    /// The members of each etcd that votes, at a time when this member had the `own` ones.
-    async fn roles_at_etcds(&self, own: &Roles) -> Vec<Roles> {
-        let mut etcds = self.connected_etcds();
-        etcds.retain(|id| own.get(&id.0) == Some(&false));
-        if etcds.is_empty() {
-            return Vec::new();
-        }
-        // They have applied at least as much as this member had, and it then at least as much as they.
-        let asked = etcds
-            .into_iter()
-            .map(|id| self.engine.peers.roles_at_etcd(id));
-        let theirs = futures_util::future::join_all(asked).await;
-        match self.engine.barrier(None).await.is_ok() && self.roles() == *own {
-            true => theirs.into_iter().flatten().collect(),
-            false => Vec::new(),
-        }
-    }
-}
-
-fn describe_roles(roles: &Roles) -> String {
-    let describe = |(id, is_learner): (&u64, &bool)| {
-        format!("{id:x}{}", if *is_learner { " (learner)" } else { "" })
-    };
-    roles.iter().map(describe).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]

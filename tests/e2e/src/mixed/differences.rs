@@ -1,5 +1,6 @@
 //! A ferrod that differs from two etcds stops, and leaves the cluster to them.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
@@ -8,7 +9,8 @@ use ferrod_harness::member_files::{first_segment, flip_in_the_middle};
 use ferrod_harness::{Cluster, PATIENCE, binaries, programs};
 use ferrod_proto::etcdserverpb::request_op::Request;
 use ferrod_proto::etcdserverpb::{
-    CompactionRequest, DeleteRangeRequest, MemberRemoveRequest, PutRequest, RequestOp, TxnRequest,
+    CompactionRequest, DeleteRangeRequest, MemberListRequest, MemberRemoveRequest, PutRequest,
+    RequestOp, TxnRequest,
 };
 
 use super::Programs;
@@ -123,8 +125,50 @@ pub(super) async fn members(programs: &Programs, folder: &Path) -> Result<()> {
     cluster.start_all().await?;
     cluster.move_leader(ETCD).await?;
     cluster.add(ETCD, true).await?;
+    // The refusal changes nothing in a list that has been compared already.
+    cluster
+        .wait_for_log(FERROD, "has the same members as etcd\",\"members\":4")
+        .await?;
     cluster.add(ETCD, true).await?;
     stops_alone(&mut cluster, "--max-learners").await
+}
+
+/// The same with two ferrods, without which the etcd has no quorum.
+pub(super) async fn needed_members(programs: &Programs, folder: &Path) -> Result<()> {
+    const ONLY_ETCD: usize = 2;
+    let programs = Programs {
+        ferrod: programs.ferrod.clone(),
+        etcd: programs.etcd.clone().flag("--max-learners=2"),
+    };
+    let mut cluster = programs.cluster(folder, 2)?;
+    cluster.start_all().await?;
+    cluster.move_leader(ONLY_ETCD).await?;
+    cluster.add(ONLY_ETCD, true).await?;
+    let id = cluster.add(ONLY_ETCD, true).await?;
+    for ferrod in 0..ONLY_ETCD {
+        cluster
+            .wait_for_log(ferrod, "other members than etcd")
+            .await?;
+    }
+    cluster.put(FERROD, "meanwhile", "1").await?;
+
+    // The way out that the report names.
+    let mut lists = Vec::new();
+    let mut members = cluster.client(ONLY_ETCD).await?.cluster();
+    members.member_remove(MemberRemoveRequest { id }).await?;
+    for member in 0..=ONLY_ETCD {
+        let mut members = cluster.client(member).await?.cluster();
+        let listed = members.member_list(MemberListRequest { linearizable: true });
+        let members = listed.await?.into_inner().members;
+        lists.push(
+            members
+                .iter()
+                .map(|member| member.id)
+                .collect::<BTreeSet<_>>(),
+        );
+    }
+    ensure!(lists.iter().all(|list| *list == lists[0]), "{lists:?}");
+    Ok(())
 }
 
 /// The ferrod is added while there is a second learner.
