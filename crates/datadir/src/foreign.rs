@@ -37,14 +37,15 @@ pub(super) fn refuse_etcds_data(dirs: &Directories, is_ours: bool) -> Result<(),
         )));
     }
     let migrate = format!("stop etcd and run `ferroctl migrate --data-dir {dir}`, or ");
+    let lost = "etcd's member/snap/db is missing, so replace this member, or ";
     let (found, advice) = if database.is_file() {
         ("member/snap/db".into(), migrate.as_str())
     } else if has_files(&snap) {
-        ("member/snap".into(), "")
+        ("member/snap".into(), lost)
     } else if has_files(&dirs.data_dir.join("proxy")) {
         ("proxy".into(), "")
     } else if has_etcds_log(&wal) {
-        (format!("its log in {}", wal.display()), "")
+        (format!("its log in {}", wal.display()), lost)
     } else {
         return Ok(());
     };

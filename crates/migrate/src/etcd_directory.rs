@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use ferrod_datadir::{Directories, layout, level_file};
 use ferrod_env::RealDisk;
-use ferrod_env::files::{exchange, keep_owner, sync_dir};
+use ferrod_env::files::{OwnerOnly as _, exchange, keep_owner, sync_dir};
 use ferrod_mvcc::{Bucket, EntryId, LEVEL_KEY};
 use ferrod_raftlog::{
     ConfState, DurableLog, Entry, HardState, Identity, LogBatch, LogIndex, MemberId, ReadyNumber,
@@ -145,6 +145,7 @@ impl State {
             .entries
             .first()
             .map_or(LogIndex::ZERO, |first| first.index);
+        let last = log.entries.last().map_or(first, |last| last.index);
         let position = log.entries.partition_point(|entry| entry.index <= applied);
         let at_applied = log.entries[..position].last();
         let logged_term = at_applied
@@ -153,7 +154,7 @@ impl State {
         let snapshot_term = (log.snapshot.0 == applied).then_some(log.snapshot.1);
         let Some(applied_term) = logged_term.or(snapshot_term) else {
             return failed(format!(
-                "etcd's log does not fit its database: the last entry in the database is {applied}, and the log begins with {first}"
+                "etcd's log does not fit its database: the last entry in the database is {applied}, and the log has the entries {first} to {last}"
             ));
         };
         if stored_term.is_some_and(|term| Term(term) != applied_term && term != 0) {
@@ -166,6 +167,11 @@ impl State {
         let last = entries.last().map_or(applied, |last| last.index);
         let last_term = entries.last().map_or(applied_term, |last| last.term);
         let HardState { term, vote, commit } = log.hard_state;
+        if commit > last {
+            return failed(format!(
+                "etcd's log is damaged: it ends with entry {last}, although {commit} was committed"
+            ));
+        }
         Ok(State {
             identity,
             applied,
@@ -179,7 +185,7 @@ impl State {
                 } else {
                     MemberId::NONE
                 },
-                commit: commit.clamp(applied, last),
+                commit: commit.max(applied),
             },
         })
     }
@@ -224,7 +230,7 @@ impl Temporary {
         let path = layout::built_member_dir(data_dir);
         let temporary = Temporary { path };
         temporary.remove();
-        let created = fs::create_dir(&temporary.path);
+        let created = fs::DirBuilder::new().owner_only().create(&temporary.path);
         created.map_err(|error| Error::file("mkdir", &temporary.path, error))?;
         Ok(temporary)
     }

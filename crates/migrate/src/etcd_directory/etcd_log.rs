@@ -22,7 +22,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use bytes::{Buf as _, Bytes};
-use ferrod_raftlog::{ConfChange, Entry, EntryKind, HardState, Identity, LogIndex, MemberId, Term};
+use ferrod_raftlog::{Entry, EntryKind, HardState, Identity, LogIndex, MemberId, Term};
 use prost::{DecodeError, Message};
 
 use super::snap_file::RaftConf;
@@ -44,6 +44,8 @@ const ENTRY: i64 = 2;
 const HARD_STATE: i64 = 3;
 const CHECKSUM: i64 = 4;
 const SNAPSHOT: i64 = 5;
+
+const SECTOR_BYTES: usize = 512;
 
 // Numbers are `required`, so that zeros are written too, as etcd does.
 #[derive(Clone, PartialEq, Message)]
@@ -111,42 +113,24 @@ pub(super) fn read(dir: &Path, from: LogIndex) -> Result<EtcdLog, Error> {
     Ok(log)
 }
 
-/// Reads the changes of membership behind the entry `from`, by their index.
+/// Reads the entries behind `from`, where the last intact snapshot file ends, and returns what
+/// `convert` makes of them, by their index.
 ///
 /// # Errors
-/// [`Error::Damaged`] if the log is damaged, or does not have all these entries.
-pub(super) fn conf_changes(
-    dir: &Path,
-    from: LogIndex,
-) -> Result<BTreeMap<LogIndex, ConfChange>, Error> {
-    select(dir, from, |entry| {
-        // The context would keep the whole file in memory.
-        let context = Bytes::new();
-        entry
-            .change()
-            .map(|change| ConfChange { context, ..change })
-    })
-}
-
-/// Reads the entries behind `from`, and returns what `convert` makes of them, by their index.
-///
-/// # Errors
-/// As [`conf_changes`].
+/// [`Error::Damaged`] if the log is damaged, or does not have all entries up to `applied`.
 pub(super) fn select<T>(
     dir: &Path,
-    from: LogIndex,
+    [from, applied]: [LogIndex; 2],
     convert: impl Fn(&Entry) -> Option<T>,
 ) -> Result<BTreeMap<LogIndex, T>, Error> {
-    let mut last = from;
+    let (mut last, mut has_gap) = (from, false);
     let mut selected = BTreeMap::new();
     each_record(dir, from, &mut |record| {
         if record.kind != ENTRY {
             return Ok(());
         }
         let entry = read_entry(record.data)?;
-        if entry.index > last.next() {
-            return Err("an entry is missing");
-        }
+        has_gap |= entry.index > last.next();
         last = entry.index.max(from);
         // It replaces an earlier one with the same index, and all entries after that.
         selected.split_off(&entry.index);
@@ -155,6 +139,12 @@ pub(super) fn select<T>(
         }
         Ok(())
     })?;
+    if has_gap || last < applied {
+        return Err(Error::Damaged(format!(
+            "an entry is missing between {from} and {applied} in etcd's log: either that is damaged, or the newest `.snap` file in \
+             member/snap is damaged or gone"
+        )));
+    }
     Ok(selected)
 }
 
@@ -240,44 +230,68 @@ impl Records {
     /// Returns the next record, or `None` at the end.
     fn next_record(&mut self) -> Result<Option<Record>, &'static str> {
         loop {
-            if self.rest.len() < 8 {
-                return Ok(None);
-            }
-            let length = self.rest.get_u64_le();
-            if length == 0 {
-                return Ok(None);
-            }
-            let padding = if length >> 63 == 1 {
-                length >> 56 & 7
-            } else {
-                0
-            };
-            let length = length & ((1 << 56) - 1);
-            let bytes = match usize::try_from(length + padding) {
-                Ok(framed) if framed <= self.rest.len() => self.rest.split_to(framed),
-                _ => return self.cut_off("a record is longer than the rest of the file"),
-            };
-            // The padding is shorter than the whole.
-            let Ok(record) = Record::decode(bytes.slice(..length as usize)) else {
-                return self.torn(&bytes, "a record cannot be decoded");
-            };
-            if record.kind == CHECKSUM {
-                if self
-                    .checksum
-                    .is_some_and(|checksum| checksum != record.checksum)
-                {
-                    return Err("it does not follow the file before it");
+            let frame = self.rest.clone();
+            match self.next_frame()? {
+                Some(record) if record.kind == CHECKSUM => {}
+                None if self.has_damaged_length(&frame) => {
+                    return Err("the length of a record is damaged");
                 }
-                self.checksum = Some(record.checksum);
-                continue;
+                record => return Ok(record),
             }
-            let checksum = crc32c::crc32c_append(self.checksum.unwrap_or(0), &record.data);
-            if checksum != record.checksum {
-                return self.torn(&bytes, "the checksum of a record does not match");
+        }
+    }
+
+    /// Whether a frame that looks like the end has an intact record, which no crash leaves.
+    fn has_damaged_length(&self, frame: &[u8]) -> bool {
+        let Some((length, record)) = frame.split_first_chunk::<8>() else {
+            return false;
+        };
+        // Except if only the sector with the length was not written.
+        let begins_sector = (self.file_bytes - record.len()).is_multiple_of(SECTOR_BYTES);
+        let is_unwritten = *length == [0; 8] && begins_sector;
+        let is_intact =
+            |(checksum, data)| checksum == crc32c::crc32c_append(self.checksum.unwrap_or(0), data);
+        !is_unwritten && checksum_and_data(record).is_some_and(is_intact)
+    }
+
+    fn next_frame(&mut self) -> Result<Option<Record>, &'static str> {
+        if self.rest.len() < 8 {
+            return Ok(None);
+        }
+        let length = self.rest.get_u64_le();
+        if length == 0 {
+            return Ok(None);
+        }
+        let padding = if length >> 63 == 1 {
+            length >> 56 & 7
+        } else {
+            0
+        };
+        let length = length & ((1 << 56) - 1);
+        let bytes = match usize::try_from(length + padding) {
+            Ok(framed) if framed <= self.rest.len() => self.rest.split_to(framed),
+            _ => return self.cut_off("a record is longer than the rest of the file"),
+        };
+        // The padding is shorter than the whole.
+        let Ok(record) = Record::decode(bytes.slice(..length as usize)) else {
+            return self.torn(&bytes, "a record cannot be decoded");
+        };
+        if record.kind == CHECKSUM {
+            if self
+                .checksum
+                .is_some_and(|checksum| checksum != record.checksum)
+            {
+                return Err("it does not follow the file before it");
             }
-            self.checksum = Some(checksum);
+            self.checksum = Some(record.checksum);
             return Ok(Some(record));
         }
+        let checksum = crc32c::crc32c_append(self.checksum.unwrap_or(0), &record.data);
+        if checksum != record.checksum {
+            return self.torn(&bytes, "the checksum of a record does not match");
+        }
+        self.checksum = Some(checksum);
+        Ok(Some(record))
     }
 
     fn cut_off(&self, reason: &'static str) -> Result<Option<Record>, &'static str> {
@@ -291,7 +305,6 @@ impl Records {
     /// Tells a record that a crash has cut off from a damaged one: some sector of it was never
     /// written, so it is zero.
     fn torn(&self, bytes: &[u8], reason: &'static str) -> Result<Option<Record>, &'static str> {
-        const SECTOR_BYTES: usize = 512;
         let start = self.file_bytes - self.rest.len() - bytes.len();
         let in_first = (SECTOR_BYTES - start % SECTOR_BYTES).min(bytes.len());
         let (first, others) = bytes.split_at(in_first);
@@ -303,6 +316,18 @@ impl Records {
             Err(reason)
         }
     }
+}
+
+/// Reads a record whose length is not known.
+fn checksum_and_data(mut bytes: &[u8]) -> Option<(u32, &[u8])> {
+    let mut number = |key: u8| {
+        bytes = bytes.strip_prefix(&[key])?;
+        prost::encoding::decode_varint(&mut bytes).ok()
+    };
+    // The keys of protobuf for the three fields.
+    let (_kind, checksum, length) = (number(0x08)?, number(0x10)?, number(0x1a)?);
+    let data = bytes.get(..usize::try_from(length).ok()?)?;
+    Some((u32::try_from(checksum).ok()?, data))
 }
 
 impl EtcdLog {
@@ -324,7 +349,11 @@ impl EtcdLog {
             }
             SNAPSHOT => {
                 let snapshot = Snapshot::decode(data).map_err(undecodable)?;
-                self.snapshot = (LogIndex(snapshot.index), Term(snapshot.term));
+                // etcd may log a snapshot of its own after a newer one from the leader.
+                let (index, earlier) = (LogIndex(snapshot.index), self.snapshot.0);
+                if index >= earlier || earlier > self.hard_state.commit {
+                    self.snapshot = (index, Term(snapshot.term));
+                }
             }
             _ => return Err("a record has an unknown type"),
         }

@@ -11,10 +11,10 @@ use std::path::Path;
 
 use bytes::Bytes;
 use ferrod_mvcc::Bucket;
-use ferrod_raftlog::{ConfChange, ConfChangeKind, ConfState, LogIndex, MemberId};
+use ferrod_raftlog::{ConfChangeKind, ConfState, Entry, LogIndex, MemberId};
 use ferrod_snapshot::EtcdDatabase;
 use ferrod_store::{Member, MinorVersion, StoredConfState};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::snap_file::{RaftConf, last_snapshot};
 use super::{RESTART, etcd_log};
@@ -87,9 +87,9 @@ fn correct(
     let from = LogIndex(snapshot.index);
     let mut counted = Counted::new(snapshot.conf.unwrap_or_default());
     let initial: Vec<u64> = counted.is_learner.keys().copied().collect();
-    for (index, change) in etcd_log::conf_changes(wal_dir, from)? {
-        if from < index && index <= applied {
-            counted.apply(&change);
+    for (index, change) in etcd_log::select(wal_dir, [from, applied], Change::of)? {
+        if index <= applied {
+            counted.apply(change);
         }
     }
     let is_removed = |id| {
@@ -108,7 +108,7 @@ fn correct(
     }
     members.retain(|id, _| counted.is_learner.contains_key(id));
     for (id, member) in members {
-        member.is_learner = counted.is_learner[id];
+        member.is_learner = counted.is_learner[id].unwrap_or(member.is_learner);
     }
     Ok(())
 }
@@ -133,31 +133,65 @@ fn json(value: &impl Serialize) -> Result<Bytes, Error> {
     Ok(text.into())
 }
 
+/// What an entry asks for. etcd may have refused it.
+#[derive(Clone, Copy)]
+enum Change {
+    Add { id: u64, is_learner: bool },
+    Promote(u64),
+    Remove(u64),
+}
+
+impl Change {
+    fn of(entry: &Entry) -> Option<Change> {
+        #[derive(Deserialize)]
+        struct Context {
+            #[serde(rename = "isPromote")]
+            is_promote: bool,
+        }
+        let change = entry.change()?;
+        let context = serde_json::from_slice::<Context>(&change.context);
+        let is_promote = context.is_ok_and(|context| context.is_promote);
+        let (id, is_learner) = (change.member.0, change.kind == ConfChangeKind::AddLearner);
+        match change.kind {
+            ConfChangeKind::AddVoter if is_promote => Some(Change::Promote(id)),
+            ConfChangeKind::AddVoter | ConfChangeKind::AddLearner => {
+                Some(Change::Add { id, is_learner })
+            }
+            ConfChangeKind::Remove => Some(Change::Remove(id)),
+            ConfChangeKind::Update => None,
+        }
+    }
+}
+
 /// The members that raft counts, each with whether it is a learner.
 struct Counted {
-    is_learner: BTreeMap<u64, bool>,
+    /// `None` if it was added both ways. Only the database tells which of them etcd has refused.
+    is_learner: BTreeMap<u64, Option<bool>>,
 }
 
 impl Counted {
     fn new(conf: RaftConf) -> Counted {
-        let voters = conf.voters.into_iter().map(|id| (id, false));
-        let learners = conf.learners.into_iter().map(|id| (id, true));
+        let voters = conf.voters.into_iter().map(|id| (id, Some(false)));
+        let learners = conf.learners.into_iter().map(|id| (id, Some(true)));
         Counted {
             is_learner: voters.chain(learners).collect(),
         }
     }
 
-    fn apply(&mut self, change: &ConfChange) {
-        let id = change.member.0;
-        match change.kind {
-            ConfChangeKind::AddVoter | ConfChangeKind::AddLearner => {
-                let is_learner = change.kind == ConfChangeKind::AddLearner;
-                self.is_learner.insert(id, is_learner);
+    fn apply(&mut self, change: Change) {
+        match change {
+            Change::Add { id, is_learner } => {
+                let counted = self.is_learner.entry(id).or_insert(Some(is_learner));
+                *counted = counted.filter(|counted| *counted == is_learner);
             }
-            ConfChangeKind::Remove => {
+            Change::Promote(id) => {
+                if let Some(is_learner) = self.is_learner.get_mut(&id) {
+                    *is_learner = Some(false);
+                }
+            }
+            Change::Remove(id) => {
                 self.is_learner.remove(&id);
             }
-            ConfChangeKind::Update => {}
         }
     }
 }

@@ -56,3 +56,10 @@ fn a_snapshot_that_etcd_has_not_installed_is_refused() {
     // A crash came before it counted.
     assert_eq!(state(9, 4).unwrap().entries.len(), 2);
 }
+
+#[test]
+fn a_log_without_its_committed_entries_is_refused() {
+    let state = State::new(&database(3), log((LogIndex::ZERO, Term(0)), 6));
+    let refused = state.map(drop).unwrap_err().to_string();
+    assert!(refused.contains("6 was committed"), "{refused}");
+}

@@ -26,6 +26,9 @@ use crate::{import, stopped};
 
 const TARGETS: [&str; 2] = ["3.6", "3.7"];
 
+/// etcd reserves the next file of its log as soon as it starts.
+const ETCD_SEGMENT_BYTES: u64 = 64_000_000;
+
 /// What to do if the database is behind the log.
 const RESTART: &str = "start ferrod once more, wait until it is ready, and stop it with SIGTERM";
 
@@ -84,7 +87,10 @@ pub fn to_etcd(
         .entries
         .iter()
         .map(|entry| entry.payload.len() as u64);
-    let bytes = [backup.file_bytes(), log_bytes.sum()];
+    let bytes = [
+        backup.file_bytes(),
+        log_bytes.sum::<u64>() + ETCD_SEGMENT_BYTES,
+    ];
     Exchange::run(dirs, bytes, progress, |new, progress| {
         member.write(backup, new, progress)
     })?;

@@ -1,5 +1,7 @@
 //! Also writes logs for other tests.
 
+use ferrod_raftlog::ConfChange;
+
 use super::*;
 
 /// Type and data of a record.
@@ -85,6 +87,38 @@ fn a_leaders_snapshot_replaces_all_earlier_entries() {
         // etcd ignores it if a crash came before the commit index was written.
         assert_eq!(log(&[snapshot(index, 2), hard_state(2, 2)]), kept);
     }
+    let late = [
+        snapshot(9, 2),
+        hard_state(2, 9),
+        snapshot(3, 1),
+        entry(10, 2, None),
+    ];
+    assert_eq!(log(&late), [(10, 2)]);
     let own = [snapshot(3, 1), hard_state(1, 4)];
     assert_eq!(log(&own), kept);
+}
+
+#[test]
+fn a_damaged_length_is_not_taken_for_the_end() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join(format!("{0:016x}-{0:016x}.wal", 0));
+    let entries = [1, 2, 3].map(|index| entry(index, 1, None));
+    write(dir.path(), 0, &entries[..1]);
+    let second = fs::read(&path).unwrap().len();
+    write(dir.path(), 0, &entries);
+    let mut file = fs::read(&path).unwrap();
+    file.resize(4096, 0);
+    let count = |file: &[u8]| {
+        fs::write(&path, file).unwrap();
+        read(dir.path(), LogIndex::ZERO).map(|log| log.entries.len())
+    };
+    let length = u64::from(file[second]);
+    for wrong in (0..56).map(|bit| length ^ (1 << bit)).chain([0]) {
+        let mut file = file.clone();
+        file[second..second + 8].copy_from_slice(&wrong.to_le_bytes());
+        assert!(count(&file).is_err(), "{wrong}");
+    }
+    // A crash leaves a part of the record.
+    assert_eq!(count(&file[..second + 12]).unwrap(), 1);
+    assert_eq!(count(&file).unwrap(), 3);
 }

@@ -1,6 +1,6 @@
 use std::fs;
 
-use ferrod_raftlog::{SnapshotMeta, Term};
+use ferrod_raftlog::{ConfChange, SnapshotMeta, Term};
 use tempfile::TempDir;
 
 use super::*;
@@ -38,6 +38,9 @@ fn write_snapshot(dir: &Path, index: u64, conf: RaftConf) {
     fs::write(dir.join(name), bytes).unwrap();
 }
 
+/// Entries that add this member as a voter are promotions.
+const PROMOTED: u64 = 3;
+
 /// Writes a log that begins with the entry `first`, and consists of changes.
 fn write_changes(dir: &Path, first: u64, changes: &[(ConfChangeKind, u64)]) {
     let entries = (first..).zip(changes).map(|(index, (kind, member))| {
@@ -45,7 +48,7 @@ fn write_changes(dir: &Path, first: u64, changes: &[(ConfChangeKind, u64)]) {
             id: 0,
             kind: *kind,
             member: MemberId(*member),
-            context: Bytes::new(),
+            context: format!(r#"{{"isPromote":{}}}"#, *member == PROMOTED).into(),
         };
         entry(index, 1, Some(&change))
     });
@@ -100,7 +103,7 @@ fn before_3_7_the_members_are_those_that_raft_counted() {
     let changes = [
         // The snapshot already has this one.
         (ConfChangeKind::Remove, 8),
-        (ConfChangeKind::AddVoter, 3),
+        (ConfChangeKind::AddVoter, PROMOTED),
         // Refused, because another member has the same URL.
         (ConfChangeKind::AddVoter, 4),
         (ConfChangeKind::Remove, 2),
@@ -155,4 +158,27 @@ fn members_that_cannot_be_found_out_are_refused() {
     write_snapshot(dir.path(), 3, conf);
     let refused = settled(&mut database, &dir).unwrap_err();
     assert!(refused.contains("member 1 has not started"), "{refused}");
+}
+
+#[test]
+fn of_two_additions_with_one_id_the_refused_one_does_not_count() {
+    use ConfChangeKind::{AddLearner, AddVoter};
+    for [first, second] in [[AddLearner, AddVoter], [AddVoter, AddLearner]] {
+        for is_learner in [false, true] {
+            let dir = tempfile::tempdir().unwrap();
+            write_changes(dir.path(), 1, &[(AddVoter, 1), (first, 2), (second, 2)]);
+            let members = vec![member(1, false), member(2, is_learner)];
+            assert_eq!(settled(&mut etcd(3, &members), &dir), Ok(members));
+        }
+    }
+}
+
+#[test]
+fn a_damaged_snapshot_file_that_the_log_cannot_replace_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let name = "0000000000000001-0000000000000003.snap";
+    fs::write(dir.path().join(name), "damaged").unwrap();
+    write_changes(dir.path(), 4, &[]);
+    let refused = settled(&mut etcd(3, &[member(1, false)]), &dir).unwrap_err();
+    assert!(refused.contains("`.snap` file"), "{refused}");
 }

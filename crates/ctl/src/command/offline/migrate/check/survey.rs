@@ -201,7 +201,11 @@ async fn ask_at(
     let is_ferrod = match client.usage(UsageRequest::default()).await {
         Ok(_) => true,
         // etcd does not have this call. ferrod may refuse it, for example as a learner.
-        Err(ferrod_client::Error::Status { code, .. }) => code != Code::Unimplemented,
+        Err(ferrod_client::Error::Status { code, ref text })
+            if code != Code::Unavailable || text.starts_with("etcdserver:") =>
+        {
+            code != Code::Unimplemented
+        }
         Err(error) => return Err(error),
     };
     // The pages may be on another port.
