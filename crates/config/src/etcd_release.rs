@@ -10,6 +10,8 @@ type Release = (u64, u64, u64);
 const LOWEST_3_6: Release = (3, 6, 4);
 /// Since this release, etcd checks the rights for all parts of a transaction.
 const LOWEST_3_6_WITH_AUTH: Release = (3, 6, 11);
+/// Since this release, a learner stays one when its URLs are updated.
+const KEEPS_LEARNERS_3_6: Release = (3, 6, 12);
 /// Since these releases, `NOSPACE` also refuses the puts in nested transactions.
 const ADVISED_3_6: Release = (3, 6, 14);
 const LOWEST_3_7: Release = (3, 7, 1);
@@ -45,7 +47,11 @@ pub fn check_peer_release(version: &str, has_auth: bool) -> Result<Option<String
             upgrade(" while authentication is enabled", ADVISED_3_6)
         }
         (3, 6, _) if release < ADVISED_3_6 => Ok(Some(format!(
-            "etcd {shown} applies some requests differently during a NOSPACE alarm{}: better upgrade all members to etcd {} or later first",
+            "etcd {shown} applies some requests differently during a NOSPACE alarm{}{}: better upgrade all members to etcd {} or later first",
+            match release < KEEPS_LEARNERS_3_6 {
+                true => ", and if a learner's URLs are updated",
+                false => "",
+            },
             match release < LOWEST_3_6_WITH_AUTH {
                 true => ", and if authentication gets enabled",
                 false => "",
@@ -111,6 +117,13 @@ mod tests {
             let found = (verdict(version, false), verdict(version, true));
             assert_eq!(found, (without_auth, with_auth), "{version}");
         }
+    }
+
+    #[test]
+    fn a_warning_names_the_update_of_a_learner_while_it_matters() {
+        let warning = |version| check_peer_release(version, false).unwrap().unwrap();
+        assert!(warning("3.6.11").contains("learner"));
+        assert!(!warning("3.6.12").contains("learner"));
     }
 
     #[test]

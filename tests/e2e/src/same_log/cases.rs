@@ -30,6 +30,7 @@ pub(super) async fn run(mixed: &Mixed, seed: u64) -> Result<()> {
     check("learners", one_learner_too_many(mixed).await).await?;
     check("short lease", short_lease(mixed).await).await?;
     check("refused transactions", refused_txns(mixed).await).await?;
+    check("put and deleted", put_and_deleted(mixed).await).await?;
     check("invalid URLs", invalid_urls(mixed).await).await?;
     check("names and hashes", names_and_hashes(mixed).await).await?;
     check("ignored fields", ignored_fields(mixed).await).await?;
@@ -66,6 +67,30 @@ pub(super) fn put_with_refused_range() -> Call {
     };
     let txn = txn_of([Request::RequestPut(put("a")), Request::RequestRange(range)]);
     call("/etcdserverpb.KV/Txn", txn)
+}
+
+/// The compacted revision puts a key and then deletes it. The programs keep different rows of it, and
+/// must have the same hash all the same.
+async fn put_and_deleted(mixed: &Mixed) -> Result<()> {
+    let delete = DeleteRangeRequest {
+        key: "z".into(),
+        range_end: "\0".into(),
+        ..DeleteRangeRequest::default()
+    };
+    let mut kv = mixed.clients[ETCD].kv();
+    let txn = txn_of([
+        Request::RequestPut(put("stays")),
+        Request::RequestPut(put("z")),
+        Request::RequestDeleteRange(delete),
+    ]);
+    let header = kv.txn(txn).await?.into_inner().header;
+    let compaction = CompactionRequest {
+        revision: header.context("a header")?.revision,
+        physical: true,
+    };
+    kv.compact(compaction).await?;
+    kv.put(put("later")).await?;
+    Ok(())
 }
 
 /// etcd logs the second learner, and refuses it when it applies the entry.

@@ -11,6 +11,7 @@ use ferrod_proto::etcdserverpb::{
     AlarmRequest, CompactionRequest, HashKvRequest, HashKvResponse, SnapshotRequest,
 };
 use ferrod_proto::leasepb::Lease;
+use ferrod_proto::mvccpb::KeyValue;
 use prost::Message;
 
 use super::mixed::Mixed;
@@ -20,6 +21,8 @@ use crate::differential::generate::ALARMED;
 const TTL_MIN: i64 = 2;
 /// Length of the checksum at the end of a backup.
 const CHECKSUM_BYTES: usize = 32;
+/// Length of the key of a row that deletes: a revision and a mark.
+const TOMBSTONE_BYTES: usize = 18;
 /// Limit of the differences that are shown.
 const SHOWN_MAX: usize = 8;
 
@@ -123,12 +126,35 @@ async fn state(client: &Client) -> Result<(Rows, HashKvResponse)> {
             }
         }
     }
+    remove_unreadable(&mut rows)?;
     let hash = maintenance.hash_kv(HashKvRequest::default()).await?;
     let hash = HashKvResponse {
         header: None,
         ..hash.into_inner()
     };
     Ok((rows, hash))
+}
+
+/// Removes the puts that the compacted revision itself has deleted again. ferrod keeps them for a watch
+/// that starts there, and etcd does not. No read sees them, and no hash counts them.
+fn remove_unreadable(rows: &mut Rows) -> Result<()> {
+    let Some(compacted) = rows.get(&("meta".into(), "finishedCompactRev".into())) else {
+        return Ok(());
+    };
+    let main = compacted.slice(..size_of::<i64>());
+    let (mut deleted, mut unreadable) = (BTreeSet::new(), Vec::new());
+    for (row @ (bucket, revision), value) in rows.iter().rev() {
+        if bucket == "key" && revision.starts_with(&main) {
+            let key = KeyValue::decode(value.clone())?.key;
+            if revision.len() == TOMBSTONE_BYTES {
+                deleted.insert(key);
+            } else if deleted.contains(&key) {
+                unreadable.push(row.clone());
+            }
+        }
+    }
+    rows.retain(|row, _| !unreadable.contains(row));
+    Ok(())
 }
 
 /// A value without what may differ between members; `None` if the whole row may.

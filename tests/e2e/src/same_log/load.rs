@@ -130,7 +130,7 @@ impl RandomClient {
         let caller = pick(&mut self.rng, &CALLERS);
         let has_users = mixed.version.checks_all_rights();
         let (caller, calls) = match self.rng.u32(..1000) {
-            0..3 => (caller, vec![self.member_change(mixed).await?]),
+            0..3 => (caller, vec![self.member_change(mixed, member).await?]),
             3..5 if has_users => ("root", enabling().collect()),
             5..6 if has_users => ("root", vec![call("/etcdserverpb.Auth/AuthDisable", ())]),
             6..30 if has_users => ("root", vec![self.right()]),
@@ -183,7 +183,7 @@ impl RandomClient {
     }
 
     /// A change that is refused, or that concerns a learner which never starts.
-    async fn member_change(&mut self, mixed: &Mixed) -> Result<Call> {
+    async fn member_change(&mut self, mixed: &Mixed, member: usize) -> Result<Call> {
         let mut cluster = mixed.clients[FERROD].cluster();
         // It needs a user while authentication is enabled.
         let listed = cluster.member_list(MemberListRequest::default()).await;
@@ -205,10 +205,12 @@ impl RandomClient {
         Ok(match self.rng.u8(..8) {
             0..3 => add(peer_urls, true),
             3 => add(vec![taken], false),
-            4 => call(
-                "/etcdserverpb.Cluster/MemberUpdate",
-                MemberUpdateRequest { id, peer_urls },
-            ),
+            4 => {
+                let is_safe = member == FERROD || mixed.version.keeps_updated_learners();
+                let id = if is_safe { id } else { UNKNOWN_MEMBER };
+                let update = MemberUpdateRequest { id, peer_urls };
+                call("/etcdserverpb.Cluster/MemberUpdate", update)
+            }
             5 => call(
                 "/etcdserverpb.Cluster/MemberPromote",
                 MemberPromoteRequest { id },

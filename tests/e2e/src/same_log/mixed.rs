@@ -53,6 +53,11 @@ impl Version {
         !self.is_3_6() || self.patch >= 11
     }
 
+    /// Earlier versions list a learner as a voter after an update that an etcd has proposed.
+    pub(super) fn keeps_updated_learners(self) -> bool {
+        !self.is_3_6() || self.patch >= 12
+    }
+
     /// Earlier versions accept the puts of nested transactions despite `NOSPACE`.
     pub(super) fn counts_nested_puts(self) -> bool {
         !self.is_3_6() || self.patch >= 14
