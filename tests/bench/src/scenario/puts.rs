@@ -19,6 +19,13 @@ const STEADY_RATE: f64 = 2_000.0;
 const CHURN_RATE: f64 = 6_000.0;
 
 pub(super) async fn many(target: &Target) -> Result<Vec<Measure>> {
+    let (window, measures) = many_despite_refusals(target).await?;
+    check(&window)?;
+    Ok(measures)
+}
+
+/// The measures count only the puts that were acknowledged.
+pub(super) async fn many_despite_refusals(target: &Target) -> Result<(Window, Vec<Measure>)> {
     let (meter, size) = (Meter::new(), target.size);
     let load = closed_loop(&target.ports(), THOUSAND, &meter, |connection| {
         Puts::new(connection as u64, 1_000_000, 256)
@@ -30,14 +37,14 @@ pub(super) async fn many(target: &Target) -> Result<Vec<Measure>> {
         memory_at_equal_work(target, &meter),
     )?;
     drop(load);
-    check(&window)?;
+    ensure!(window.count > 0, "no put was answered");
     let mut measures = common(target, &window)?;
     if let Some(bytes) = memory {
         let megabytes = bytes as f64 / 1e6;
         measures.push(measure("memory after 30,000 puts", "MB", megabytes));
     }
     measures.push(measure("written per op", "B", written_each(&window)));
-    Ok(measures)
+    Ok((window, measures))
 }
 
 pub(super) async fn one(target: &Target) -> Result<Vec<Measure>> {

@@ -23,6 +23,8 @@ const CALM: Duration = Duration::from_secs(2);
 const MOVES_MAX: u32 = 5;
 /// Keys with values of 10 KiB: 2 GB at full scale.
 const LARGE_KEYS: u64 = 200_000;
+/// etcd sends `too many requests` without a code.
+const TOO_MANY_REQUESTS: &str = r#"grpc_server_handled_total{grpc_code="Unknown",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}"#;
 
 /// Restarts all members, one after the other.
 pub(crate) async fn rolled(target: &mut Target) -> Result<Vec<Measure>> {
@@ -72,7 +74,16 @@ pub(crate) async fn beside_etcd(target: &mut Target, etcds: usize) -> Result<Vec
         restart(target, member).await?;
     }
     target.cluster.move_leader(target.size.members / 2).await?;
-    crate::scenario::puts::many(target).await
+    let (window, mut measures) = crate::scenario::puts::many_despite_refusals(target).await?;
+    // A majority that is faster leaves an etcd behind, which then refuses puts. Nobody else may.
+    let behind = target.cluster.metric(0, TOO_MANY_REQUESTS).await?;
+    let refused = window.failed as f64;
+    ensure!(
+        refused <= behind,
+        "{refused} puts were refused, {behind} of them by an etcd that was behind"
+    );
+    measures.push(measure("refused by an etcd", "1", refused));
+    Ok(measures)
 }
 
 /// Replaces the cluster by one of etcd with these keys.
