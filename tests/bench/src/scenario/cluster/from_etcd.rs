@@ -75,7 +75,7 @@ pub(crate) async fn beside_etcd(target: &mut Target, etcds: usize) -> Result<Vec
     }
     target.cluster.move_leader(target.size.members / 2).await?;
     let (window, mut measures) = crate::scenario::puts::many_despite_refusals(target).await?;
-    // A majority that is faster leaves an etcd behind, which then refuses puts. Nobody else may.
+    // A majority that is faster leaves an etcd behind, which then refuses puts. No ferrod may.
     let behind = target.cluster.metric(0, TOO_MANY_REQUESTS).await?;
     let refused = window.failed as f64;
     ensure!(
