@@ -1,4 +1,4 @@
-//! A ferrod that differs from two etcds stops, and leaves the cluster to them.
+//! A ferrod that differs from the etcds stops and leaves the cluster to them, unless they need it.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
