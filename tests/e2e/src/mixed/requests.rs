@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use ferrod_config::check_peer_release;
 use ferrod_harness::clock::poll;
 use ferrod_harness::users::{Admin, log_in};
 use ferrod_harness::{Client, Cluster, PATIENCE, binaries, pages};
@@ -140,6 +141,10 @@ async fn serves(cluster: &Cluster, member: usize) -> Result<()> {
 async fn promotion_with_token(cluster: &mut Cluster, programs: &Programs) -> Result<()> {
     let (_, id) = add_learner(cluster, &programs.ferrod, 0).await?;
     let client = cluster.client(0).await?;
+    // ferrod does not support authentication beside the oldest etcds, which ignore that token.
+    if check_peer_release(&cluster.status(2).await?.version, true).is_err() {
+        return promote(&client, id, None).await;
+    }
     Admin::enable(client.clone()).await?;
     for issuer in [0, 2] {
         let token = log_in(&cluster.client(issuer).await?, "root").await?;
@@ -149,8 +154,15 @@ async fn promotion_with_token(cluster: &mut Cluster, programs: &Programs) -> Res
         }
     }
     let token = log_in(&client, "root").await?;
+    promote(&client, id, Some(&token)).await
+}
+
+async fn promote(client: &Client, id: u64, token: Option<&str>) -> Result<()> {
     let promoted = poll(PATIENCE, async || {
-        let request = with_token(MemberPromoteRequest { id }, &token).ok()?;
+        let request = match token {
+            Some(token) => with_token(MemberPromoteRequest { id }, token).ok()?,
+            None => Request::new(MemberPromoteRequest { id }),
+        };
         match client.cluster().member_promote(request).await {
             Err(status) if status.message().contains("in sync with leader") => None,
             outcome => Some(outcome),
