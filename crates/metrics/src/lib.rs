@@ -24,6 +24,7 @@
 //! zero: a Rust program has no garbage collector. `process_*` is complete on Linux.
 
 mod always_zero;
+mod archive;
 mod audit;
 mod backup;
 mod buckets;
@@ -48,9 +49,10 @@ mod snapshot;
 mod watch;
 
 pub use compat::*;
-pub use prometheus::{Histogram, IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
+pub use prometheus::{Gauge, Histogram, IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
 
 pub use always_zero::AlwaysZero;
+pub use archive::ArchiveMetrics;
 pub use audit::AuditMetrics;
 pub use backup::BackupMetrics;
 pub use disk::DiskMetrics;

@@ -5,9 +5,9 @@ use prometheus::{Registry, TextEncoder};
 
 use crate::registrar::Registrar;
 use crate::{
-    AlwaysZero, AuditMetrics, BackupMetrics, DiskMetrics, GrpcMetrics, LatencyHistory,
-    LeaseMetrics, MvccMetrics, NetworkMetrics, ProcessMetrics, ProxyMetrics, ScrapeMetrics,
-    ServerMetrics, SnapshotMetrics, WatchSending,
+    AlwaysZero, ArchiveMetrics, AuditMetrics, BackupMetrics, DiskMetrics, GrpcMetrics,
+    LatencyHistory, LeaseMetrics, MvccMetrics, NetworkMetrics, ProcessMetrics, ProxyMetrics,
+    ScrapeMetrics, ServerMetrics, SnapshotMetrics, WatchSending,
 };
 
 /// The bounds of buckets above a million. Only the lifetimes of leases have them.
@@ -43,6 +43,8 @@ pub struct Metrics {
     pub snapshot: SnapshotMetrics,
     /// Backups that the server writes by itself.
     pub backup: BackupMetrics,
+    /// The continuous backup to a bucket.
+    pub archive: ArchiveMetrics,
     /// The audit log.
     pub audit: AuditMetrics,
     /// Time spent on sending to watchers.
@@ -74,6 +76,7 @@ impl Metrics {
             lease: LeaseMetrics::new(&r),
             snapshot: SnapshotMetrics::new(&r),
             backup: BackupMetrics::new(&r),
+            archive: ArchiveMetrics::new(&r),
             audit: AuditMetrics::new(&r),
             watch_sending: WatchSending::new(&r),
             grpc: GrpcMetrics::new(&r, options.extensive),
