@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::{
-    AuditLogConfig, AutoCompaction, Backups, DiscoveryService, DistributedTracing, FeatureGates,
-    Gate, MemberUrl, Security,
+    AuditLogConfig, AutoCompaction, Backups, ContinuousBackup, DiscoveryService,
+    DistributedTracing, FeatureGates, Gate, MemberUrl, Security,
 };
 use ferrod_datadir::{Directories, layout};
 
@@ -39,6 +39,8 @@ pub struct Config {
     pub compaction: CompactionConfig,
     /// Backups that the server writes by itself.
     pub backups: Option<Backups>,
+    /// The continuous backup to a bucket.
+    pub continuous_backup: Option<ContinuousBackup>,
     /// How often the leader compares the data of the members.
     pub checks: CorruptionCheckConfig,
     /// Access to the HTTP pages.

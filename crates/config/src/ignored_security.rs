@@ -12,8 +12,14 @@ use crate::sources::FlagSettings;
 
 const IGNORED: &str = "security setting is ignored; the configuration file needs it under this key";
 
-/// Flags of other groups that close an interface or record access.
-const OTHERS: [&str; 4] = ["audit-log", "enable-grpc-gateway", "enable-kv", "enable-v2"];
+/// Flags of other groups that close an interface, record access or encrypt data.
+const OTHERS: [&str; 5] = [
+    "audit-log",
+    "backup-key-file",
+    "enable-grpc-gateway",
+    "enable-kv",
+    "enable-v2",
+];
 
 /// One warning for each setting that has another value by a flag or a variable than by the file, or
 /// whose key is in the wrong place.

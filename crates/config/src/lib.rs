@@ -36,6 +36,7 @@ mod sources;
 mod yaml;
 
 mod audit_log;
+mod backup_url;
 mod backups;
 mod compaction;
 mod discovery;
@@ -60,7 +61,7 @@ pub mod version;
 
 pub use announce::StartFacts;
 pub use audit_log::AuditLogConfig;
-pub use backups::{BackupRetention, Backups};
+pub use backups::{BackupRetention, Backups, ContinuousBackup};
 pub use bootstrap::{BootstrapError, InitialCluster, InitialMember};
 pub use compaction::AutoCompaction;
 pub use config::{

@@ -10,8 +10,9 @@ use crate::options::Options;
 use crate::sources::FlagSettings;
 use crate::{
     AuditLogConfig, AuthConfig, AutoCompaction, Backups, ClientLimits, ClusterConfig, ClusterState,
-    CompactionConfig, Config, CorruptionCheckConfig, DiscoveryService, DistributedTracing,
-    FeatureGates, Gate, ListenConfig, Quota, RaftConfig, Srv, StorageConfig, WebConfig, security,
+    CompactionConfig, Config, ContinuousBackup, CorruptionCheckConfig, DiscoveryService,
+    DistributedTracing, FeatureGates, Gate, ListenConfig, Quota, RaftConfig, Srv, StorageConfig,
+    WebConfig, security,
 };
 
 /// Flags that only tune etcd's storage. They are accepted and have no effect, and the help text
@@ -43,6 +44,7 @@ pub(crate) struct ParsedParts {
     pub audit_log: Option<AuditLogConfig>,
     pub auto_compaction: AutoCompaction,
     pub backups: Option<Backups>,
+    pub continuous_backup: Option<ContinuousBackup>,
     pub gates: FeatureGates,
     pub logging: ferrod_logging::LogSettings,
     pub tracing: Option<DistributedTracing>,
@@ -116,6 +118,7 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
                 .filter(|interval| !interval.is_zero()),
         },
         backups: parts.backups,
+        continuous_backup: parts.continuous_backup,
         checks: CorruptionCheckConfig {
             compactions: parts
                 .gates

@@ -11,7 +11,7 @@ use ferrod_logging::{DeferredEvent, Level};
 
 use crate::command_line::{self, CommandLine};
 use crate::flag_words::FlagWordError;
-use crate::secrets::without_passwords;
+use crate::secrets::{shown_word, without_passwords};
 use crate::sources::FlagSettings;
 use crate::validate::{self, NO_ADVERTISED_CLIENT_URLS};
 use crate::version;
@@ -267,6 +267,7 @@ impl Reader<'_> {
         leftover: Option<String>,
     ) -> Result<(FlagSettings, FeatureGates), Stop> {
         if let Some(word) = leftover {
+            let word = shown_word(&word);
             return Err(refused(format!("{word:?} is not a valid flag")));
         }
         let mut settings = self.read_other_sources(settings)?;
@@ -398,12 +399,14 @@ impl Reader<'_> {
         let auto_compaction = compaction::parse(revisions, &options.auto_compaction_retention)
             .map_err(|error| StartError::Start(error.to_string()))?;
         let backups = backups::parse(&settings)?;
+        let continuous_backup = backups::parse_continuous(&settings)?;
         let audit_log = audit_log::parse(&settings.options, &self.logging)?;
         let tracing = distributed_tracing::parse(&settings.options)?;
         let parts = make::ParsedParts {
             audit_log,
             auto_compaction,
             backups,
+            continuous_backup,
             gates,
             logging: self.logging.clone(),
             tracing,

@@ -46,7 +46,9 @@ discovery-keepalive-timeout=6s discovery-insecure-transport=true
 discovery-insecure-skip-tls-verify=false discovery-cert= discovery-key= discovery-cacert=
 discovery-user= discovery-password= discovery-srv= discovery-srv-name= discovery-fallback=exit
 strict-reconfig-check=true max-cluster-level=0 max-cluster-version= pre-vote=true auto-compaction-mode=periodic auto-compaction-retention=0
-v2-deprecation=write-only backup-dir= backup-interval=24h0m0s backup-keep=7 cert-file= key-file= client-cert-file= client-key-file=
+v2-deprecation=write-only backup-dir= backup-interval=24h0m0s backup-keep=7 backup-url= backup-endpoint=
+backup-ca-file= backup-key-file= backup-machine-credentials=false backup-buffer-bytes=67108864
+cert-file= key-file= client-cert-file= client-key-file=
 client-cert-auth=false client-crl-file= client-cert-allowed-hostname= trusted-ca-file=
 auto-tls=false peer-cert-file= peer-key-file= peer-client-cert-file= peer-client-key-file=
 peer-client-cert-auth=false peer-trusted-ca-file= peer-auto-tls=false peer-crl-file=
@@ -100,6 +102,10 @@ fn names_are_unique() {
 #[test]
 fn every_flag_can_be_set_in_every_way() {
     for flag in FLAGS {
+        // No test may allow the use of a cloud's metadata service.
+        if flag.name == "backup-machine-credentials" {
+            continue;
+        }
         let mut defaults = Options::default();
         let opposite = if flag.field.show(&mut defaults) == "true" {
             "false"

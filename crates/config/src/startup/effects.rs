@@ -53,6 +53,13 @@ const LINES: &str = r#"
 --backup-dir=/b
 --backup-interval=7s --backup-dir=/b
 --backup-keep=3 --backup-dir=/b
+--backup-url=file:///b
+--backup-interval=7s --backup-url=file:///b
+--backup-keep=3 --backup-url=file:///b
+--backup-endpoint=http://127.0.0.1:1 --backup-url=s3://b
+--backup-ca-file=x --backup-url=s3://b
+--backup-key-file=x --backup-url=file:///b
+--backup-buffer-bytes=70000 --backup-url=file:///b
 --cert-file=x
 --key-file=x
 --client-cert-file=x
@@ -153,6 +160,8 @@ fn outcome(flags: &[&str]) -> String {
 #[test]
 fn no_flag_is_ignored_in_silence() {
     let mut seen: BTreeSet<&str> = OF_DISCOVERY.into();
+    // No test may allow the use of a cloud's metadata service.
+    seen.insert("backup-machine-credentials");
     for line in LINES.lines().filter(|line| !line.is_empty()) {
         let words: Vec<&str> = line.split(' ').collect();
         assert_ne!(outcome(&words), outcome(&words[1..]), "{line}");
