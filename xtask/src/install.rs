@@ -78,6 +78,8 @@ pub(crate) enum Tool {
     CertManager,
     /// The tool of Prometheus that checks alert rules
     Prometheus,
+    /// SeaweedFS, a real S3 server
+    Seaweedfs,
     /// ferrod and ferroctl of the released commit, built from the history
     Released,
     /// cargo-semver-checks, which compares public interfaces
@@ -115,6 +117,7 @@ const KUBERNETES_PACKAGES: &str = "kubernetes-server=1.34.3 kubernetes-client=1.
 /// PostgreSQL for Patroni.
 const POSTGRESQL_PACKAGE: &str = "postgresql=18.6";
 const HELM: &str = "kubernetes-helm=4.2.0";
+const SEAWEEDFS: &str = "seaweedfs=4.18";
 
 /// Installs `names`, or what `cargo xtask e2e` needs if there are none. If one fails, the others
 /// are installed nevertheless.
@@ -191,6 +194,9 @@ pub(crate) fn ensure(root: &Path, tool: Tool) -> Result<()> {
         }),
         Tool::CertManager => once(&folder, go::CERT_MANAGER, go::install_cert_manager),
         Tool::Helm => once(&folder, HELM, |folder| conda::install(folder, HELM)),
+        Tool::Seaweedfs => once(&folder, SEAWEEDFS, |folder| {
+            conda::install_if_possible(folder, SEAWEEDFS)
+        }),
         // Any version checks the rules.
         Tool::Prometheus => once(&folder, "any", prometheus::install),
         Tool::Released => once(&folder, crate::released::COMMIT, |folder| {
@@ -260,6 +266,7 @@ pub(crate) fn folder(root: &Path, tool: Tool) -> PathBuf {
         Tool::Helm => "helm",
         Tool::CertManager => "cert-manager",
         Tool::Prometheus => "prometheus",
+        Tool::Seaweedfs => "seaweedfs",
         Tool::Released => "released",
         Tool::SemverChecks => "semver-checks",
         Tool::Fuzz => "fuzz",

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 
+use crate::not_judged::NotJudged;
+
 /// The workspace this crate was built in.
 pub fn workspace() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -108,6 +110,15 @@ pub fn released(program: &str) -> Result<PathBuf> {
         target_dir().join("tools/released").join(program),
         "released",
     )
+}
+
+/// The program of SeaweedFS.
+///
+/// # Errors
+/// [`NotJudged`] when `cargo xtask install seaweedfs` has not been run here.
+pub fn seaweedfs() -> Result<PathBuf> {
+    let installed = installed(target_dir().join("tools/seaweedfs/bin/weed"), "seaweedfs");
+    installed.map_err(|error| NotJudged(error.to_string()).into())
 }
 
 /// A program of other software: the one in the search path, or else that of the tool which

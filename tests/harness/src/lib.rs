@@ -52,6 +52,7 @@ pub mod page_cache;
 pub mod pages;
 pub mod programs;
 pub mod proxy;
+pub mod s3;
 pub mod stored_data;
 pub mod usage;
 pub mod users;

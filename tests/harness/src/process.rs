@@ -116,6 +116,13 @@ impl Program {
         self
     }
 
+    /// Sets several variables, such as those of an S3 server.
+    #[must_use]
+    pub fn variables(mut self, variables: impl IntoIterator<Item = (String, String)>) -> Self {
+        self.variables.extend(variables);
+        self
+    }
+
     /// Starts members through another program. `launcher` contains its name and arguments, which
     /// come before those of the member.
     ///

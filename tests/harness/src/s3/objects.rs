@@ -1,0 +1,275 @@
+//! The objects of the small server. s3s-fs stores them as files; where it answers otherwise than S3,
+//! this module does.
+
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use s3s::dto::{
+    AbortMultipartUploadInput, AbortMultipartUploadOutput, CommonPrefix,
+    CompleteMultipartUploadInput, CompleteMultipartUploadOutput, CreateMultipartUploadInput,
+    CreateMultipartUploadOutput, DeleteObjectInput, DeleteObjectOutput, DeleteObjectsInput,
+    DeleteObjectsOutput, DeletedObject, GetObjectInput, GetObjectOutput, HeadObjectInput,
+    HeadObjectOutput, ListObjectsV2Input, ListObjectsV2Output, Object, PutObjectInput,
+    PutObjectOutput, UploadPartInput, UploadPartOutput,
+};
+use s3s::{S3, S3Error, S3Request, S3Response, S3Result, s3_error};
+use s3s_fs::FileSystem;
+
+use super::BUCKET;
+
+/// S3 returns no more keys in one response.
+const PAGE_MAX: i32 = 1000;
+
+#[derive(Debug)]
+pub(super) struct Objects {
+    files: FileSystem,
+    /// The folder of the only bucket.
+    folder: PathBuf,
+}
+
+impl Objects {
+    pub(super) fn open(root: &Path) -> anyhow::Result<Objects> {
+        let folder = root.join(BUCKET);
+        std::fs::create_dir_all(&folder)?;
+        let files = FileSystem::new(root).map_err(|error| anyhow::anyhow!("{error:?}"))?;
+        Ok(Objects { files, folder })
+    }
+
+    /// Removing what is not there succeeds.
+    fn remove(&self, key: &str) -> S3Result<()> {
+        match std::fs::remove_file(self.path(key)?) {
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                Err(S3Error::internal_error(error))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn path(&self, key: &str) -> S3Result<PathBuf> {
+        match key.split('/').any(|name| matches!(name, "" | "." | "..")) {
+            true => Err(s3_error!(InvalidArgument, "no file can have this key")),
+            false => Ok(self.folder.join(key)),
+        }
+    }
+}
+
+fn check_bucket(name: &str) -> S3Result<()> {
+    match name {
+        BUCKET => Ok(()),
+        _ => Err(s3_error!(NoSuchBucket, "The bucket does not exist")),
+    }
+}
+
+#[tonic::async_trait]
+impl S3 for Objects {
+    async fn list_objects_v2(
+        &self,
+        request: S3Request<ListObjectsV2Input>,
+    ) -> S3Result<S3Response<ListObjectsV2Output>> {
+        check_bucket(&request.input.bucket)?;
+        let mut objects = Vec::new();
+        collect(&self.folder, "", &mut objects).map_err(S3Error::internal_error)?;
+        Ok(S3Response::new(page(objects, request.input)))
+    }
+
+    async fn get_object(
+        &self,
+        request: S3Request<GetObjectInput>,
+    ) -> S3Result<S3Response<GetObjectOutput>> {
+        check_bucket(&request.input.bucket)?;
+        if !self.path(&request.input.key)?.is_file() {
+            return Err(s3_error!(NoSuchKey));
+        }
+        self.files.get_object(request).await
+    }
+
+    async fn head_object(
+        &self,
+        request: S3Request<HeadObjectInput>,
+    ) -> S3Result<S3Response<HeadObjectOutput>> {
+        check_bucket(&request.input.bucket)?;
+        if !self.path(&request.input.key)?.is_file() {
+            return Err(s3_error!(NoSuchKey));
+        }
+        self.files.head_object(request).await
+    }
+
+    async fn put_object(
+        &self,
+        request: S3Request<PutObjectInput>,
+    ) -> S3Result<S3Response<PutObjectOutput>> {
+        check_bucket(&request.input.bucket)?;
+        let must_be_new = request.headers.contains_key(http::header::IF_NONE_MATCH);
+        if must_be_new && self.path(&request.input.key)?.is_file() {
+            return Err(s3_error!(PreconditionFailed));
+        }
+        self.files.put_object(request).await
+    }
+
+    async fn delete_object(
+        &self,
+        request: S3Request<DeleteObjectInput>,
+    ) -> S3Result<S3Response<DeleteObjectOutput>> {
+        check_bucket(&request.input.bucket)?;
+        self.remove(&request.input.key)?;
+        Ok(S3Response::new(DeleteObjectOutput::default()))
+    }
+
+    async fn delete_objects(
+        &self,
+        request: S3Request<DeleteObjectsInput>,
+    ) -> S3Result<S3Response<DeleteObjectsOutput>> {
+        check_bucket(&request.input.bucket)?;
+        let mut deleted = Vec::new();
+        for object in request.input.delete.objects {
+            self.remove(&object.key)?;
+            deleted.push(DeletedObject {
+                key: Some(object.key),
+                ..DeletedObject::default()
+            });
+        }
+        Ok(S3Response::new(DeleteObjectsOutput {
+            deleted: Some(deleted),
+            ..DeleteObjectsOutput::default()
+        }))
+    }
+
+    async fn create_multipart_upload(
+        &self,
+        request: S3Request<CreateMultipartUploadInput>,
+    ) -> S3Result<S3Response<CreateMultipartUploadOutput>> {
+        check_bucket(&request.input.bucket)?;
+        self.files.create_multipart_upload(request).await
+    }
+
+    async fn upload_part(
+        &self,
+        request: S3Request<UploadPartInput>,
+    ) -> S3Result<S3Response<UploadPartOutput>> {
+        self.files.upload_part(request).await
+    }
+
+    async fn complete_multipart_upload(
+        &self,
+        request: S3Request<CompleteMultipartUploadInput>,
+    ) -> S3Result<S3Response<CompleteMultipartUploadOutput>> {
+        self.files.complete_multipart_upload(request).await
+    }
+
+    async fn abort_multipart_upload(
+        &self,
+        request: S3Request<AbortMultipartUploadInput>,
+    ) -> S3Result<S3Response<AbortMultipartUploadOutput>> {
+        self.files.abort_multipart_upload(request).await
+    }
+}
+
+/// Adds the files below a folder, whose keys begin with `prefix`.
+fn collect(folder: &Path, prefix: &str, objects: &mut Vec<Object>) -> io::Result<()> {
+    for entry in std::fs::read_dir(folder)? {
+        let entry = entry?;
+        let key = format!("{prefix}{}", entry.file_name().to_string_lossy());
+        // A test may have removed it meanwhile.
+        let Ok(metadata) = entry.metadata() else {
+            continue;
+        };
+        if metadata.is_dir() {
+            collect(&entry.path(), &format!("{key}/"), objects)?;
+            continue;
+        }
+        objects.push(Object {
+            key: Some(key),
+            last_modified: Some(metadata.modified()?.into()),
+            size: Some(metadata.len().cast_signed()),
+            ..Object::default()
+        });
+    }
+    Ok(())
+}
+
+/// The response to a listing. Its token is the last key that it has covered.
+fn page(mut objects: Vec<Object>, input: ListObjectsV2Input) -> ListObjectsV2Output {
+    objects.sort_by(|a, b| a.key.cmp(&b.key));
+    let prefix = input.prefix.as_deref().unwrap_or_default();
+    let after = (input.continuation_token.as_deref()).or(input.start_after.as_deref());
+    let delimiter = input.delimiter.as_deref().filter(|text| !text.is_empty());
+    let limit = input.max_keys.unwrap_or(PAGE_MAX).min(PAGE_MAX);
+    let (mut contents, mut folders) = (Vec::new(), Vec::new());
+    let (mut count, mut last, mut is_truncated) = (0, None, false);
+    for object in objects {
+        let key = object.key.clone().unwrap_or_default();
+        let Some(rest) = key.strip_prefix(prefix).filter(|_| Some(&*key) > after) else {
+            continue;
+        };
+        let end = delimiter.and_then(|delimiter| Some(rest.find(delimiter)? + delimiter.len()));
+        let folder = end.map(|end| CommonPrefix {
+            prefix: Some(key[..prefix.len() + end].to_owned()),
+        });
+        if folder.is_none() || folder.as_ref() != folders.last() {
+            if count >= limit {
+                is_truncated = true;
+                break;
+            }
+            count += 1;
+            match folder {
+                Some(folder) => folders.push(folder),
+                None => contents.push(object),
+            }
+        }
+        last = Some(key);
+    }
+    ListObjectsV2Output {
+        name: Some(input.bucket),
+        prefix: input.prefix,
+        delimiter: input.delimiter,
+        max_keys: Some(limit),
+        key_count: Some(count),
+        contents: Some(contents),
+        common_prefixes: Some(folders),
+        is_truncated: Some(is_truncated),
+        next_continuation_token: last.filter(|_| is_truncated),
+        ..ListObjectsV2Output::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// All pages of a listing, with two names on each.
+    fn pages(prefix: &str, delimiter: &str, start_after: Option<&str>) -> Vec<String> {
+        let keys = ["b/1", "a/x/2", "a/x/1", "a-", "a/1", "a/y/1", "a/z", "ab"];
+        let object = |key: &str| Object {
+            key: Some(key.to_owned()),
+            ..Object::default()
+        };
+        let (mut pages, mut token) = (Vec::new(), None);
+        loop {
+            let input = ListObjectsV2Input::builder()
+                .bucket(BUCKET.to_owned())
+                .prefix(Some(prefix.to_owned()))
+                .delimiter(Some(delimiter.to_owned()))
+                .start_after(start_after.map(str::to_owned))
+                .continuation_token(token)
+                .max_keys(Some(2));
+            let output = page(keys.map(object).into(), input.build().unwrap());
+            let keys = output.contents.unwrap().into_iter().map(|o| o.key);
+            let folders = output.common_prefixes.unwrap().into_iter();
+            let names = keys.chain(folders.map(|folder| folder.prefix)).flatten();
+            pages.push(names.collect::<Vec<_>>().join(" "));
+            token = output.next_continuation_token;
+            if token.is_none() {
+                return pages;
+            }
+        }
+    }
+
+    #[test]
+    fn listings_are_those_of_s3() {
+        assert_eq!(pages("a/", "", None), ["a/1 a/x/1", "a/x/2 a/y/1", "a/z"]);
+        assert_eq!(pages("a/", "/", None), ["a/1 a/x/", "a/z a/y/"]);
+        assert_eq!(pages("a", "/", None), ["a- a/", "ab"]);
+        assert_eq!(pages("a/", "", Some("a/x/1")), ["a/x/2 a/y/1", "a/z"]);
+        assert_eq!(pages("c", "/", None), [""]);
+    }
+}
