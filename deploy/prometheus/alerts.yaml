@@ -88,11 +88,12 @@ groups:
           description: It continues with the old one until that expires. Its log has the reason.
       - alert: FerrodNoRecentBackup
         # Only the leader writes backups. For both times, choose twice your --backup-interval. The second part is for a cluster
-        # that has never written one. Remove this alert if you make backups in another way.
+        # that has never written one, and has no --backup-url. Remove this alert if you make backups in another way.
         expr: >-
           time() - (max by (job) (ferrod_backup_last_success_timestamp_seconds) > 0) > 2 * 86400
           or (max by (job) (ferrod_backup_last_success_timestamp_seconds) == 0
-          and max by (job) (ferrod_backup_last_success_timestamp_seconds offset 2d))
+          and max by (job) (ferrod_backup_last_success_timestamp_seconds offset 2d)
+          unless max by (job) (ferrod_backup_enabled) == 1)
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -106,6 +107,42 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write backups"
           description: Its log has the reason, as "failed to write a backup".
+      - alert: FerrodContinuousBackupLags
+        expr: max by (job) (ferrod_backup_lag_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The continuous backup of {{ $labels.job }} is {{ $value | humanizeDuration }} behind
+          description: These writes would be lost with the members. The bucket is slow or away; the dashboard shows the last error.
+      - alert: FerrodContinuousBackupFails
+        # A single failed upload is repeated, and is over before the alert fires.
+        expr: max without (cause) (ferrod_backup_error) == 1 or increase(ferrod_backup_upload_failures_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to the bucket"
+          description: Its log and the dashboard have the reason. Writes to the cluster are not affected.
+      - alert: FerrodContinuousBackupHasGap
+        expr: increase(ferrod_backup_gaps_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} had to drop log that was not in the bucket yet"
+          description: Moments before the next full backup cannot be restored. Raise --backup-buffer-bytes to outlast longer outages.
+      - alert: FerrodContinuousBackupNotShipped
+        expr: max by (job) (ferrod_backup_enabled) == 1 unless max by (job) (ferrod_backup_shipping) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: No member of {{ $labels.job }} ships the log to the bucket
+          description: There is no leader, or it was started without --backup-url. Set the flag on all members.
+      - alert: FerrodNoRestorableWindow
+        # Choose a time in which a full backup of your data is uploaded.
+        expr: max by (job) (ferrod_backup_window_end_revision) == 0 and max by (job) (ferrod_backup_shipping) == 1
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: The current writes of {{ $labels.job }} cannot be restored from the bucket
+          description: The full backup that begins a window is missing. The log of the leader and the dashboard have the reason.
       - alert: FerrodAuditLogHasGaps
         expr: increase(ferrod_audit_lost_records_total[10m]) > 0
         labels: {severity: warning}

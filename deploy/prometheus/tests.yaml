@@ -60,6 +60,128 @@ tests:
               summary: ferrod has no backup
               description: The log of the leader has the reason, as "failed to write a backup". Without --backup-dir there are none.
 
+  # A cluster without --backup-url.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_backup_enabled{job="ferrod", instance="m1"}', values: 0x60}
+      - {series: 'ferrod_backup_shipping{job="ferrod", instance="m1"}', values: 0x60}
+      - {series: 'ferrod_backup_lag_seconds{job="ferrod", instance="m1"}', values: 0x60}
+      - {series: 'ferrod_backup_window_end_revision{job="ferrod", instance="m1"}', values: 0x60}
+      - {series: 'ferrod_backup_upload_failures_total{job="ferrod", instance="m1"}', values: 0x60}
+      - {series: 'ferrod_backup_gaps_total{job="ferrod", instance="m1"}', values: 0x60}
+      - {series: 'ferrod_backup_error{job="ferrod", instance="m1", cause="unreachable"}', values: 0x60}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 1h, exp_samples: []}
+
+  # A cluster with a bucket and without --backup-dir is idle for days. m1 ships.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_backup_enabled{job="ferrod", instance="m1"}', values: 1x3100}
+      - {series: 'ferrod_backup_shipping{job="ferrod", instance="m1"}', values: 1x3100}
+      - {series: 'ferrod_backup_lag_seconds{job="ferrod", instance="m1"}', values: 0x3100}
+      - {series: 'ferrod_backup_window_end_revision{job="ferrod", instance="m1"}', values: 1x3100}
+      - {series: 'ferrod_backup_window_end_timestamp_seconds{job="ferrod", instance="m1"}', values: 5x3100}
+      - {series: 'ferrod_backup_last_success_timestamp_seconds{job="ferrod", instance="m1"}', values: 0x3100}
+      - {series: 'ferrod_backup_failures_total{job="ferrod", instance="m1"}', values: 0x3100}
+      - {series: 'ferrod_backup_enabled{job="ferrod", instance="m2"}', values: 1x3100}
+      - {series: 'ferrod_backup_shipping{job="ferrod", instance="m2"}', values: 0x3100}
+      - {series: 'ferrod_backup_window_end_revision{job="ferrod", instance="m2"}', values: 0x3100}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 50h, exp_samples: []}
+
+  # A bucket does not hide that the backups in --backup-dir have stopped.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_backup_enabled{job="ferrod", instance="m1"}', values: 1x3100}
+      - {series: 'ferrod_backup_shipping{job="ferrod", instance="m1"}', values: 1x3100}
+      - {series: 'ferrod_backup_last_success_timestamp_seconds{job="ferrod", instance="m1"}', values: 60x3100}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 50h
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodNoRecentBackup", alertstate="firing", job="ferrod", severity="warning"}
+            value: 1
+
+  # One upload fails, and later m2 takes over.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_backup_enabled{job="ferrod", instance="m1"}', values: 1x40}
+      - {series: 'ferrod_backup_enabled{job="ferrod", instance="m2"}', values: 1x40}
+      - {series: 'ferrod_backup_shipping{job="ferrod", instance="m1"}', values: 1x19 0x21}
+      - {series: 'ferrod_backup_shipping{job="ferrod", instance="m2"}', values: 0x20 1x20}
+      - {series: 'ferrod_backup_window_end_revision{job="ferrod", instance="m1"}', values: 9x19 0x21}
+      - {series: 'ferrod_backup_window_end_revision{job="ferrod", instance="m2"}', values: 0x21 9x19}
+      - {series: 'ferrod_backup_upload_failures_total{job="ferrod", instance="m1"}', values: 0x4 1x36}
+      - {series: 'ferrod_backup_error{job="ferrod", instance="m1", cause="unreachable"}', values: 0x4 1 0x35}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 15m, exp_samples: []}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 25m, exp_samples: []}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 40m, exp_samples: []}
+
+  # The bucket is away from minute 10 to 50, with two causes in turn. The buffer overflows in minute 28.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_backup_enabled{job="ferrod", instance="m1"}', values: 1x120}
+      - {series: 'ferrod_backup_shipping{job="ferrod", instance="m1"}', values: 1x120}
+      - {series: 'ferrod_backup_lag_seconds{job="ferrod", instance="m1"}', values: 0x9 0+60x40 0x70}
+      - {series: 'ferrod_backup_error{job="ferrod", instance="m1", cause="unreachable"}', values: 0x9 1x7 0x32 0x70}
+      - {series: 'ferrod_backup_error{job="ferrod", instance="m1", cause="denied"}', values: 0x17 1x32 0x70}
+      - {series: 'ferrod_backup_gaps_total{job="ferrod", instance="m1"}', values: 0x27 1x93}
+      - {series: 'ferrod_backup_window_end_revision{job="ferrod", instance="m1"}', values: 9x27 0x22 99x70}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodContinuousBackupLags", alertstate="firing", job="ferrod", severity="warning"}
+            value: 1
+          - labels: ALERTS{alertname="FerrodContinuousBackupFails", alertstate="firing", instance="m1", job="ferrod", severity="warning"}
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 45m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodContinuousBackupLags", alertstate="firing", job="ferrod", severity="warning"}
+            value: 1
+          - labels: ALERTS{alertname="FerrodContinuousBackupFails", alertstate="firing", instance="m1", job="ferrod", severity="warning"}
+            value: 1
+          - labels: ALERTS{alertname="FerrodContinuousBackupHasGap", alertstate="firing", instance="m1", job="ferrod", severity="warning"}
+            value: 1
+          - labels: ALERTS{alertname="FerrodNoRestorableWindow", alertstate="firing", job="ferrod", severity="critical"}
+            value: 1
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 55m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodContinuousBackupHasGap", alertstate="firing", instance="m1", job="ferrod", severity="warning"}
+            value: 1
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 2h, exp_samples: []}
+
+  # Uploads keep failing, but each succeeds when it is repeated.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_backup_upload_failures_total{job="ferrod", instance="m1"}', values: 0+1x20}
+      - {series: 'ferrod_backup_error{job="ferrod", instance="m1", cause="unreachable"}', values: 0x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodContinuousBackupFails", alertstate="firing", instance="m1", job="ferrod", severity="warning"}
+            value: 1
+
+  # The leader m2 was started without --backup-url.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_backup_enabled{job="ferrod", instance="m1"}', values: 1x20}
+      - {series: 'ferrod_backup_shipping{job="ferrod", instance="m1"}', values: 0x20}
+      - {series: 'ferrod_backup_window_end_revision{job="ferrod", instance="m1"}', values: 0x20}
+      - {series: 'ferrod_backup_enabled{job="ferrod", instance="m2"}', values: 0x20}
+      - {series: 'ferrod_backup_shipping{job="ferrod", instance="m2"}', values: 0x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodContinuousBackupNotShipped", alertstate="firing", job="ferrod", severity="critical"}
+            value: 1
+
   # m1 looked at its files between the copies of certificate and key. m2 got the wrong key.
   - interval: 1m
     input_series:
