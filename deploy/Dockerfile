@@ -1,9 +1,13 @@
-# An image with nothing but the two programs: docker build -f deploy/Dockerfile -t ferrod .
+# An image with nothing but the two programs and CA certificates: docker build -f deploy/Dockerfile -t ferrod .
 # `cargo xtask package image` makes the same one without Docker, and reads the instructions after the last FROM.
 # `cargo xtask dockerfile` executes the first stage in a fresh Debian root.
 # The build needs glibc, for the protoc that raft-proto brings. The programs are built for musl, so they need no libraries.
 FROM rust:1-slim-bookworm AS build
-RUN apt-get update && apt-get install --yes --no-install-recommends musl-tools
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates musl-tools
+# For the bucket of the continuous backup. Only Mozilla's, without those that were added for the network of the build.
+RUN mkdir -p /image/etc/ssl/certs /image/usr/share/doc/ca-certificates \
+ && cat /usr/share/ca-certificates/mozilla/*.crt >/image/etc/ssl/certs/ca-certificates.crt \
+ && cp /usr/share/doc/ca-certificates/copyright /image/usr/share/doc/ca-certificates/copyright
 WORKDIR /src
 COPY . .
 # With rust-toolchain.toml, rustup would download a second compiler.

@@ -23,16 +23,34 @@ tls:
   certManager: true
 
 backups:
+  # Scheduled backups to a volume. The bucket below works with or without them.
   enabled: true
-  # Time from one backup to the next.
+  # Time from one full backup to the next, on the volume and in the bucket.
   interval: 24h
-  # A number of files, or an age such as 720h.
+  # A number of full backups, or an age such as 720h.
   keep: "7"
   # Each member has a volume for its backups.
   size: 20Gi
   className: ""
   # All members share this claim instead. It must be ReadWriteMany.
   existingClaim: ""
+  # The continuous backup. Create the secrets before the installation.
+  bucket:
+    # s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX. There is no continuous backup if it is empty.
+    url: ""
+    # The URL of the storage service, if it is not the provider's default.
+    endpoint: ""
+    # A secret whose entries become the provider's variables, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
+    credentialsSecret: ""
+    # Allows the credentials of the node or the pod, from the cloud's metadata service.
+    machineCredentials: false
+    # A secret with the entry "keys", which is the key file. Without it, the files in the bucket are not encrypted.
+    keySecret: ""
+    # A secret with the entry "ca.crt", if the storage service has a CA of its own.
+    caSecret: ""
+
+# An existing service account for the pods, such as one that the cloud allows to use the bucket.
+serviceAccountName: ""
 
 # Further flags of the server without their dashes, such as `auto-compaction-retention: 1h`.
 flags: {}

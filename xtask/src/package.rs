@@ -4,6 +4,7 @@
 //! All packages have the same programs. They are static, so they run on each Linux of their
 //! architecture, in an empty container too.
 
+mod certificates;
 mod chart;
 mod deb;
 mod image;

@@ -26,3 +26,19 @@ app.kubernetes.io/instance: {{ .Release.Name }}
       requests:
         storage: {{ $values.size }}
 {{- end }}
+
+{{- /* Refuses settings of the bucket with which no member would start, or which would put a secret into the manifest. */ -}}
+{{- define "ferrod.checkBucket" -}}
+{{- $ofMachine := eq (toString .machineCredentials) "true" }}
+{{- if not .url }}
+{{- if or .endpoint .credentialsSecret .keySecret .caSecret $ofMachine }}
+{{- fail "the settings in backups.bucket need backups.bucket.url" }}
+{{- end }}
+{{- else if not (regexMatch "^(s3|gs|az)://" .url) }}
+{{- fail "backups.bucket.url must begin with s3://, gs:// or az://" }}
+{{- else if regexMatch "[@?#]" (print .url (.endpoint | default "")) }}
+{{- fail "backups.bucket.url and endpoint must not contain user information or a query; use credentialsSecret" }}
+{{- else if not (or .credentialsSecret $ofMachine) }}
+{{- fail "backups.bucket.url needs credentialsSecret or machineCredentials" }}
+{{- end }}
+{{- end }}

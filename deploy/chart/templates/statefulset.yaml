@@ -6,6 +6,9 @@
 {{- $members = append $members (printf "%s-%d=%s://%s-%d.%s:2380" $name $number $scheme $name $number $domain) }}
 {{- end }}
 {{- $ownBackups := and .Values.backups.enabled (not .Values.backups.existingClaim) }}
+{{- /* `helm upgrade --reuse-values` from an older chart has no such section. */}}
+{{- $bucket := .Values.backups.bucket | default dict }}
+{{- include "ferrod.checkBucket" $bucket }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -25,6 +28,9 @@ spec:
       labels:
         {{- include "ferrod.labels" . | nindent 8 }}
     spec:
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ . | quote }}
+      {{- end }}
       automountServiceAccountToken: false
       # They are variables such as ETCD_PORT, if the cluster is called "etcd".
       enableServiceLinks: false
@@ -76,6 +82,24 @@ spec:
             {{- end }}
             {{- if .Values.backups.enabled }}
             - --backup-dir=/var/backups/ferrod
+            {{- end }}
+            {{- with $bucket.url }}
+            - {{ printf "--backup-url=%s" . | quote }}
+            {{- end }}
+            {{- with $bucket.endpoint }}
+            - {{ printf "--backup-endpoint=%s" . | quote }}
+            {{- end }}
+            {{- if $bucket.caSecret }}
+            - --backup-ca-file=/etc/ferrod/backup-ca/ca.crt
+            {{- end }}
+            {{- if $bucket.keySecret }}
+            - --backup-key-file=/etc/ferrod/backup-keys/keys
+            {{- end }}
+            {{- /* For a template, the text "false" is true. */}}
+            {{- if eq (toString $bucket.machineCredentials) "true" }}
+            - --backup-machine-credentials
+            {{- end }}
+            {{- if or .Values.backups.enabled $bucket.url }}
             - --backup-interval={{ .Values.backups.interval }}
             - --backup-keep={{ .Values.backups.keep }}
             {{- end }}
@@ -83,6 +107,11 @@ spec:
             {{- /* Helm reads all numbers as floats, and would write large ones with an exponent. */}}
             - {{ printf "--%s=%v" $flag (kindIs "float64" $value | ternary (int64 $value) $value) | quote }}
             {{- end }}
+          {{- with $bucket.credentialsSecret }}
+          envFrom:
+            - secretRef:
+                name: {{ . | quote }}
+          {{- end }}
           env:
             - name: POD_NAME
               valueFrom:
@@ -147,6 +176,16 @@ spec:
               mountPath: /etc/ferrod/peer
               readOnly: true
             {{- end }}
+            {{- if $bucket.caSecret }}
+            - name: backup-ca
+              mountPath: /etc/ferrod/backup-ca
+              readOnly: true
+            {{- end }}
+            {{- if $bucket.keySecret }}
+            - name: backup-keys
+              mountPath: /etc/ferrod/backup-keys
+              readOnly: true
+            {{- end }}
       volumes:
         {{- if and .Values.backups.enabled .Values.backups.existingClaim }}
         - name: backups
@@ -161,6 +200,20 @@ spec:
         - name: peer
           secret:
             secretName: {{ $name }}-peer
+            defaultMode: 0440
+        {{- end }}
+        {{- with $bucket.caSecret }}
+        - name: backup-ca
+          secret:
+            secretName: {{ . | quote }}
+            items: [{key: ca.crt, path: ca.crt}]
+            defaultMode: 0440
+        {{- end }}
+        {{- with $bucket.keySecret }}
+        - name: backup-keys
+          secret:
+            secretName: {{ . | quote }}
+            items: [{key: keys, path: keys}]
             defaultMode: 0440
         {{- end }}
   volumeClaimTemplates:

@@ -18,6 +18,30 @@ const MANIFESTS: [(&str, &[&str]); 2] = [
     ("certificates.yaml", &["certificates.yaml"]),
 ];
 
+/// What `ci/bucket-values.yaml` must render, with one space between words.
+const OF_THE_BUCKET: [&str; 11] = [
+    r#"- "--backup-url=s3://backups/ferrod""#,
+    r#"- "--backup-endpoint=https://127.0.0.1:9000""#,
+    "- --backup-interval=6h - --backup-keep=720h",
+    r#"envFrom: - secretRef: name: "bucket-credentials""#,
+    "- --backup-ca-file=/etc/ferrod/backup-ca/ca.crt",
+    "- name: backup-ca mountPath: /etc/ferrod/backup-ca",
+    r#"- name: backup-ca secret: secretName: "bucket-ca""#,
+    "- --backup-key-file=/etc/ferrod/backup-keys/keys",
+    "- name: backup-keys mountPath: /etc/ferrod/backup-keys",
+    r#"- name: backup-keys secret: secretName: "bucket-keys""#,
+    r#"serviceAccountName: "ferrod""#,
+];
+
+/// Changes of those values, and why the chart refuses them.
+const REFUSED: [(&str, &str); 5] = [
+    ("url=", "need backups.bucket.url"),
+    ("url=file:///backups", "must begin with"),
+    ("url=s3://id:hunter2@backups", "user information"),
+    ("endpoint=https://127.0.0.1/?hunter2", "or a query"),
+    ("credentialsSecret=", "needs credentialsSecret"),
+];
+
 /// Checks the chart and packs it.
 pub(super) fn build(root: &Path, folder: &Path) -> Result<PathBuf> {
     let program = install::program(root, Tool::Helm, "helm")?;
@@ -48,9 +72,47 @@ pub(super) fn build(root: &Path, folder: &Path) -> Result<PathBuf> {
             &shell::output(&mut render)?,
         )?;
     }
+    check_bucket(helm)?;
     let mut pack = helm(&["package", "chart", "--destination"]);
     shell::run(pack.arg(folder))?;
     Ok(folder.join(format!("ferrod-{VERSION}.tgz")))
+}
+
+/// Checks what the chart renders for a bucket, and which settings it refuses.
+fn check_bucket(helm: impl Fn(&[&str]) -> Command) -> Result<()> {
+    let render = |setting: &str| {
+        let values = "--values=chart/ci/bucket-values.yaml";
+        helm(&["template", "ferrod", "chart", values, setting])
+    };
+    let words = |setting| -> Result<String> {
+        let rendered = shell::output(&mut render(setting))?;
+        Ok(rendered.split_whitespace().collect::<Vec<_>>().join(" "))
+    };
+    let alone = words("--set-string=backups.bucket.machineCredentials=false")?;
+    let both = words("--set=backups.enabled=true")?;
+    for part in OF_THE_BUCKET {
+        for rendered in [&alone, &both] {
+            let count = rendered.matches(part).count();
+            ensure!(count == 1, "the chart renders `{part}` {count} times");
+        }
+    }
+    ensure!(
+        both.contains("--backup-dir") && !alone.contains("--backup-dir"),
+        "--backup-dir does not follow backups.enabled"
+    );
+    ensure!(
+        !(alone + &both).contains("machine-credentials"),
+        "the chart allows the machine's credentials without being asked"
+    );
+    for (setting, reason) in REFUSED {
+        let output = render(&format!("--set=backups.bucket.{setting}")).output()?;
+        let error = String::from_utf8_lossy(&output.stderr);
+        ensure!(
+            !output.status.success() && error.contains(reason) && !error.contains("hunter2"),
+            "the chart answers {setting} with {error:?}"
+        );
+    }
+    Ok(())
 }
 
 /// Compares a manifest with what the chart renders. `UPDATE_EXPECT=1` rewrites it.

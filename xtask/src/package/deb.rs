@@ -187,7 +187,7 @@ fn install_and_remove(package: &Path) -> Result<()> {
     let within = |script: &str| format!("--customize-hook=chroot \"$1\" sh -euxc '{script}'");
     let mut debian = Command::new("mmdebstrap");
     debian
-        .args(["--variant=apt", "--include=adduser"])
+        .args(["--variant=apt", "--include=adduser,ca-certificates"])
         .arg(format!("--customize-hook=copy-in {} /", package.display()))
         .arg(within(&format!(
             "apt install --yes /{name}; ferrod --version; /usr/lib/ferrod/etcdctl version; \

@@ -16,7 +16,7 @@ use sha2::{Digest, Sha256};
 use tar::{Builder, EntryType, Header};
 
 use super::programs::{LINKS, Programs, architecture};
-use super::{VERSION, empty_folder, licences, source_time};
+use super::{VERSION, certificates, empty_folder, licences, source_time};
 use crate::{first_put, shell};
 
 /// Where the programs are. The search path of the image names this folder.
@@ -84,7 +84,7 @@ impl Settings {
     }
 }
 
-/// All files as an archive: the programs, their licences, and the folder for data.
+/// All files as an archive: the programs, their licences, CA certificates, and the folder for data.
 fn layer(root: &Path, programs: &Programs, settings: &Settings, time: u64) -> Result<Vec<u8>> {
     let mut archive = Archive::new(time);
     for (name, path) in [
@@ -98,6 +98,8 @@ fn layer(root: &Path, programs: &Programs, settings: &Settings, time: u64) -> Re
     }
     let licences = licences::collect(root)?;
     archive.file("usr/share/doc/ferrod/LICENSE", 0o644, licences.as_bytes())?;
+    archive.file(certificates::BUNDLE, 0o644, &certificates::bundle()?)?;
+    archive.file(certificates::LICENCE, 0o644, &certificates::licence()?)?;
     let volume = settings.volume.trim_start_matches('/');
     archive.folder(volume, settings.owner()?)?;
     Ok(archive.0.into_inner()?)
@@ -116,8 +118,12 @@ fn starts(layer: &[u8], settings: &Settings, folder: &Path) -> Result<()> {
         let version = shell::output(&mut command)?;
         ensure!(version.contains(VERSION), "{name} says {version}");
     }
+    let bundle = std::fs::read_to_string(files.join(certificates::BUNDLE))?;
+    ensure!(
+        bundle.contains("BEGIN CERTIFICATE"),
+        "the image has no CA certificates"
+    );
     // Every container engine adds this file.
-    std::fs::create_dir_all(files.join("etc"))?;
     std::fs::write(files.join("etc/hosts"), "127.0.0.1 localhost\n")?;
     first_put::serve(&Path::new("/").join(BIN), Some(&files))?;
     Ok(std::fs::remove_dir_all(files)?)
