@@ -23,8 +23,9 @@ const LIBRARIES: [&str; 6] = ["client", "lease", "mvcc", "node", "wal", "watch"]
 const SHARE_PERCENT_MAX: usize = 12;
 
 /// The crates that only the feature `offline` of `ctl` may need.
-const STORAGE: [&str; 9] = [
-    "bolt", "datadir", "migrate", "mvcc", "raftlog", "recovery", "snapshot", "store", "wal",
+const STORAGE: [&str; 11] = [
+    "archive", "bolt", "datadir", "migrate", "mvcc", "raftlog", "recovery", "replay", "snapshot",
+    "store", "wal",
 ];
 
 /// The crates that are compiled on their own.

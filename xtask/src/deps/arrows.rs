@@ -56,6 +56,12 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("concurrency", &["proto"]),
     ("client", &["concurrency", "proto", "tls"]),
+    ("undo", &["client", "proto"]),
+    ("archive", &["env"]),
+    (
+        "replay",
+        &["archive", "logging", "mvcc", "snapshot", "store"],
+    ),
     ("discovery", &["client", "config", "gotext", "logging"]),
     (
         "proxy",
@@ -74,9 +80,9 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "ctl",
         &[
-            "checksum", "client", "env", "gotext", "proto", "srv",
+            "checksum", "client", "env", "gotext", "proto", "srv", "undo",
             // Only with the feature `offline`.
-            "bolt", "config", "datadir", "migrate", "mvcc", "raftlog",
+            "archive", "bolt", "config", "datadir", "migrate", "mvcc", "raftlog", "replay",
         ],
     ),
     (
@@ -89,8 +95,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "backup",
         &[
-            "config", "engine", "env", "gotext", "logging", "metrics", "mvcc", "node", "proto",
-            "requests", "snapshot", "store",
+            "archive", "config", "engine", "env", "gotext", "logging", "metrics", "mvcc", "node",
+            "proto", "replica", "requests", "snapshot", "store",
         ],
     ),
     (
@@ -170,6 +176,7 @@ const FENCES: &[(&str, &[&str])] = &[
     ("raft", &["node"]),
     ("protobuf", &["node"]),
     ("heed", &["mvcc"]),
+    ("object_store", &["archive"]),
     ("hickory-resolver", &["srv"]),
     (
         "tonic",
@@ -195,6 +202,8 @@ const FENCES: &[(&str, &[&str])] = &[
             "http",
             "peer",
             "client",
+            "archive",
+            "undo",
             "discovery",
             "proxy",
             "ctl",
