@@ -1,8 +1,10 @@
-//! Backups of this member: begun for clients, and written to a directory at intervals.
+//! Backups of this member: begun for clients, written to a directory at intervals, and shipped to a
+//! bucket all the time.
 //!
-//! Start reading in `schedule.rs` for the intervals, and in `snapshot.rs` of `ferrod-grpc` for
-//! clients.
+//! Start reading in `schedule.rs` for the intervals, in `continuous.rs` for the bucket, and in
+//! `snapshot.rs` of `ferrod-grpc` for clients.
 
+mod continuous;
 mod directory;
 mod early;
 mod schedule;
@@ -10,6 +12,7 @@ mod schedule;
 use ferrod_mvcc::Views;
 use ferrod_snapshot::{Backup, Error};
 
+pub use continuous::{Destination, Shipping};
 pub use early::{HeldCalls, stranded};
 pub use schedule::run;
 

@@ -7,9 +7,11 @@
 //! number with etcdctl's texts.
 
 mod auth;
+mod backup;
 mod global;
 mod snapshot;
 mod tree;
+mod undo;
 mod utility;
 
 use std::ffi::OsString;
@@ -17,10 +19,12 @@ use std::ffi::OsString;
 use clap::{Args, Parser, Subcommand};
 
 pub(crate) use auth::*;
+pub(crate) use backup::*;
 pub(crate) use global::GlobalFlags;
 use global::int64;
-pub(crate) use snapshot::{Migrate, SnapshotCommand, SnapshotGroup, SnapshotRestore, SnapshotSave};
+pub(crate) use snapshot::*;
 pub(crate) use tree::{GROUPS, tree};
+pub(crate) use undo::Undo;
 pub(crate) use utility::*;
 
 /// Root of the tree.
@@ -43,6 +47,8 @@ pub(crate) enum Command {
     Alarm(AlarmGroup),
     /// Enables, disables and inspects authentication
     Auth(AuthGroup),
+    /// Lists, restores, exports and verifies a continuous backup
+    Backup(BackupGroup),
     /// Runs performance and memory checks against the cluster
     Check(CheckGroup),
     /// Discards the history of all keys before a revision
@@ -116,6 +122,9 @@ pub(crate) enum Command {
     /// Runs a transaction read from standard input
     #[command(override_usage = "txn [options]")]
     Txn(TxnOptions),
+    /// Sets keys back to an earlier revision or time, from the history or from a backup
+    #[command(override_usage = "undo [options] [key...]")]
+    Undo(Undo),
     /// Manages users and their roles
     User(UserGroup),
     /// Prints the version

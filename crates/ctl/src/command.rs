@@ -2,6 +2,8 @@
 
 mod alarm;
 mod auth;
+#[cfg(feature = "offline")]
+mod backup;
 mod check;
 mod child;
 mod compaction;
@@ -27,6 +29,7 @@ mod snapshot_save;
 mod top;
 mod tree;
 mod txn;
+mod undo;
 mod usage;
 mod user;
 mod version;
@@ -43,6 +46,10 @@ use crate::cli::{
 };
 use crate::interrupt::Interrupt;
 use crate::session::Session;
+#[cfg(feature = "offline")]
+use backup::run as run_backup;
+#[cfg(not(feature = "offline"))]
+use offline::refuse as run_backup;
 
 /// Runs a parsed command.
 pub(crate) async fn run(command: Command, session: &mut Session<'_, '_>) -> Result<(), Error> {
@@ -52,6 +59,7 @@ pub(crate) async fn run(command: Command, session: &mut Session<'_, '_>) -> Resu
             AlarmCommand::List(args) => alarm::list(args, session).await,
         },
         Command::Auth(auth) => auth::run(auth.command, session).await,
+        Command::Backup(backup) => run_backup(backup.command, session),
         Command::Check(check) => match check.command {
             CheckCommand::Datascale(args) => check::datascale(args, session).await,
             CheckCommand::Perf(args) => check::perf(args, session).await,
@@ -104,6 +112,7 @@ pub(crate) async fn run(command: Command, session: &mut Session<'_, '_>) -> Resu
         Command::Top(args) => top::run(args, session).await,
         Command::Tree(args) => tree::run(args, session).await,
         Command::Txn(args) => txn::run(args, session).await,
+        Command::Undo(args) => undo::run(args, session).await,
         Command::User(user) => user::run(user.command, session).await,
         Command::Version(_) => version::run(session),
         Command::Watch(args) => watch::run(args, session).await,

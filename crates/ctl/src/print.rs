@@ -14,6 +14,8 @@
 
 mod alarm;
 mod auth;
+#[cfg(feature = "offline")]
+mod backup;
 mod directory;
 mod downgrade;
 mod endpoint;
@@ -33,6 +35,8 @@ mod usage;
 mod watch;
 
 pub(crate) use auth::{Done, RolePermissions, UserRoles, open_or_closed};
+#[cfg(feature = "offline")]
+pub(crate) use backup::BackupWindows;
 pub(crate) use directory::{Listed, size};
 pub(crate) use downgrade::DowngradeStep;
 pub(crate) use endpoint::{EndpointHash, EndpointHealth, EndpointStatus};

@@ -38,6 +38,11 @@ impl<'a> Terminal<'a> {
         }
     }
 
+    /// Whether a person sees standard error.
+    pub(crate) fn shows_progress(&self) -> bool {
+        self.shows_progress
+    }
+
     pub(crate) fn output(&mut self) -> &mut dyn Write {
         &mut self.output
     }
@@ -59,6 +64,23 @@ impl<'a> Terminal<'a> {
     /// bytes.
     pub(crate) fn progress(&mut self, done: &'static str, total_bytes: u64) -> StepProgress<'_> {
         self.progress_from(StepProgress::BYTES_MIN, done, total_bytes, format_size)
+    }
+
+    /// As [`Terminal::progress`], for bytes that take long even if they are few.
+    pub(crate) fn progress_of_download(
+        &mut self,
+        done: &'static str,
+        total_bytes: u64,
+    ) -> StepProgress<'_> {
+        self.progress_from(0, done, total_bytes, format_size)
+    }
+
+    /// Tells a person what a command waits for.
+    pub(crate) fn announce(&mut self, step: &str) -> io::Result<()> {
+        match self.shows_progress {
+            true => self.complain(format_args!("{step}\n")),
+            false => Ok(()),
+        }
     }
 
     /// Begins to show the progress of a step that does something so many times.

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::thread::ScopedJoinHandle;
 
 use ferrod_config::{InitialCluster, InitialMember};
-use ferrod_datadir::{Directories, NewDataDir};
+use ferrod_datadir::{Directories, NewDataDir, layout, tool_backend_options};
 use ferrod_env::RealDisk;
 use ferrod_env::files::DropBehind;
 use ferrod_mvcc::EntryId;
+use ferrod_mvcc::backend::{Backend, Lmdb};
 use ferrod_raftlog::{DurableLog, Identity, WalOptions, mark_newcomer};
-use ferrod_snapshot::Imported;
+use ferrod_snapshot::{Imported, prepare_for_new_cluster};
 
 use crate::checksum;
 use crate::error::Error;
@@ -79,6 +80,41 @@ impl Restore {
     ) -> Result<Restored, Error> {
         let imported = self.verify_and_copy(backup.as_ref(), progress)?;
         drop(backup);
+        self.complete(imported, cluster)
+    }
+
+    /// Creates the database of the new member, for a caller that fills it.
+    ///
+    /// # Errors
+    /// [`Error::Storage`].
+    pub fn create_database(&self) -> Result<Arc<dyn Backend>, Error> {
+        let dir = layout::backend_dir(self.new.member());
+        let backend = Lmdb::open(&dir, tool_backend_options()).map_err(Error::storage)?;
+        Ok(Arc::new(backend))
+    }
+
+    /// As [`Restore::finish`], for the last handle to that database, which has the state of a member
+    /// of another cluster at this revision. Nothing is copied.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub fn finish_in_place(
+        self,
+        database: Arc<dyn Backend>,
+        revision: i64,
+        cluster: &InitialCluster,
+    ) -> Result<Restored, Error> {
+        let prepared = prepare_for_new_cluster(&*database, revision, self.bump);
+        drop(database);
+        prepared.map_err(Error::storage)?;
+        let imported = Imported {
+            revision,
+            ..Imported::default()
+        };
+        self.complete(imported, cluster)
+    }
+
+    fn complete(self, imported: Imported, cluster: &InitialCluster) -> Result<Restored, Error> {
         begin_log(cluster, &self.new)?;
         let owner_not_kept = self.new.keep_owner().err();
         self.new.finish()?;

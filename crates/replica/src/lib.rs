@@ -26,6 +26,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod applied_log;
 mod completions;
 mod conf_changes;
 mod lease_ends;
@@ -38,6 +39,7 @@ mod replica;
 mod start_summaries;
 mod watch;
 
+pub use applied_log::{AppliedEntry, AppliedLog};
 pub use completions::{
     CompletedRequest, CompletionQueue, Completions, Installed, Outcome, ProposalError,
     ReadIndexResult,

@@ -5,6 +5,7 @@
 //! received its response also finds its effect.
 
 mod install;
+mod keeping;
 mod quota;
 mod slow_entry;
 #[cfg(test)]
@@ -15,14 +16,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
+use bytes::Bytes;
 use ferrod_auth::{TokenChange, TokenProvider};
 use ferrod_env::Clock;
 use ferrod_gotext::GoDuration;
 use ferrod_metrics::LeaderChange;
 use ferrod_mvcc::{Changes, EntryId};
 use ferrod_node::{
-    AppliedChange, BoxError, ClusterId, CommittedChange, Entry, LogIndex, MemberId, Role,
-    SnapshotMeta, SoftState, StateMachine, Term,
+    AppliedChange, BoxError, ClusterId, CommittedChange, Entry, EntryKind, LogIndex, MemberId,
+    Role, SnapshotMeta, SoftState, StateMachine, Term,
 };
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::AlarmMember;
@@ -38,8 +40,9 @@ pub use quota::StorageQuota;
 use crate::conf_changes::{log, to_member_change, with_own_limit};
 use crate::watch::event_batch;
 use crate::{
-    CompletedRequest, CompletionQueue, ConfChangeOutcome, ConfChanges, Lessor, PendingRequests,
-    ProposalError, ReadIndexBatcher, StartSummaries, count_operations, operation_of,
+    AppliedEntry, AppliedLog, CompletedRequest, CompletionQueue, ConfChangeOutcome, ConfChanges,
+    Lessor, PendingRequests, ProposalError, ReadIndexBatcher, StartSummaries, count_operations,
+    operation_of,
 };
 
 /// The state of a replica, and the parts of the member that it updates.
@@ -87,6 +90,7 @@ pub struct Replica {
     began_beside_etcd: Arc<AtomicBool>,
     /// Limit of the number of learners, for entries that contain none.
     learners_max: usize,
+    applied_log: Option<Arc<AppliedLog>>,
 }
 
 impl StateMachine for Replica {
@@ -132,7 +136,15 @@ impl StateMachine for Replica {
             }
             (Err(refusal), _) => Err(refusal),
         };
-        self.publish(applied, BatchResults::default());
+        let mut batch = BatchResults::default();
+        let entry = Entry {
+            index: committed.index,
+            term: committed.term,
+            kind: EntryKind::ConfChange,
+            payload: Bytes::new(),
+        };
+        self.keep(&entry, self.parts.store.level(), &mut batch);
+        self.publish(applied, batch);
         self.parts.members_changed.notify_one();
         self.note_change(&committed, verdict);
         // This comes last, so that callers find all other effects.
@@ -145,6 +157,9 @@ impl StateMachine for Replica {
     fn install(&mut self, state: &SnapshotMeta) -> Result<(), BoxError> {
         self.install_state(state)?;
         self.summaries.forget_digests();
+        if let Some(log) = &self.applied_log {
+            log.continue_after(state.index.0);
+        }
         self.update_own_membership();
         Ok(())
     }
@@ -194,6 +209,8 @@ struct BatchResults {
     stored_bytes: u64,
     /// Bytes of the rows in `changes`.
     written_bytes: usize,
+    /// The entries, if there is an [`AppliedLog`].
+    kept: Vec<AppliedEntry>,
 }
 
 impl Replica {
@@ -207,6 +224,7 @@ impl Replica {
             summaries: Arc::default(),
             began_beside_etcd: Arc::default(),
             learners_max: 1,
+            applied_log: None,
         }
     }
 
@@ -339,13 +357,15 @@ impl Replica {
             && let Some(entry) = entries.next()
         {
             last = successor(last, entry.index, entry.term);
+            let level = self.parts.store.level();
             if entry.payload.is_empty() {
                 self.parts
                     .lessor
                     .term_began(entry.term, self.parts.clock.now());
-                continue;
+            } else {
+                since = self.apply_entry(&entry, since, &mut batch)?;
             }
-            since = self.apply_entry(entry, since, &mut batch)?;
+            self.keep(&entry, level, &mut batch);
         }
         self.publish(last, batch);
         Ok(())
@@ -354,14 +374,14 @@ impl Replica {
     /// Applies an entry, which began at the time `since`, and returns the time of its end.
     fn apply_entry(
         &mut self,
-        entry: Entry,
+        entry: &Entry,
         since: Duration,
         batch: &mut BatchResults,
     ) -> Result<Duration, BoxError> {
         fail::fail_point!("beforeApplyOneEntryNormal");
         let index = entry.index;
         let failed = |error| ApplyError { index, error };
-        let payload = entry.payload;
+        let payload = &entry.payload;
         let entry = Store::decode(payload.clone()).map_err(failed)?;
         let (id, operation) = (entry.id, operation_of(entry.request.as_ref()));
         let (recipient, meter) = match entry.request.as_ref().is_some_and(returns_rows) {
@@ -395,7 +415,7 @@ impl Replica {
         let success = matches!(applied.answer, Ok(_) | Err(ApiError::Compacted));
         let (took, slow) = (now.saturating_sub(since), self.parts.slow_apply);
         if took >= slow {
-            slow_entry::warn(&payload, operation, &applied.answer, took, slow);
+            slow_entry::warn(payload, operation, &applied.answer, took, slow);
         }
         let durations = &self.parts.metrics.server.apply_duration_seconds;
         durations.observe(operation, success, took.as_secs_f64());
@@ -429,6 +449,9 @@ impl Replica {
     fn publish(&mut self, applied: EntryId, batch: BatchResults) {
         let compacted = self.parts.store.keyspace().compacted();
         fail::fail_point!("applyBeforePublish");
+        if let Some(log) = &self.applied_log {
+            log.push(batch.kept);
+        }
         self.parts.store.publish(applied);
         self.parts
             .metrics

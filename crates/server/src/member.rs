@@ -24,6 +24,7 @@ mod versions;
 
 use std::pin::Pin;
 
+use ferrod_backup::Destination;
 use ferrod_config::Config;
 use ferrod_datadir::DataDir;
 
@@ -97,6 +98,13 @@ async fn live(
     join: JoinByDiscovery,
     release_memory: fn(),
 ) -> Result<Option<Ended>, Error> {
+    let destination = config
+        .continuous_backup
+        .as_ref()
+        .map(Destination::open)
+        .transpose();
+    let destination =
+        destination.map_err(|error| Error::Start(format!("--backup-url: {error}")))?;
     // Until its log runs, a member has no threads, and may be dropped wherever it waits.
     let started = tokio::select! {
         biased;
@@ -126,7 +134,7 @@ async fn live(
     let mut service =
         RunningMember::begin(config, &host, opened, listeners, initialized, members_count)?;
     held.is_closed = true;
-    match service.serve(&mut host).await {
+    match service.serve(&mut host, destination).await {
         Ok(ended) => service.stop(ended).await.map(|()| ended),
         Err(error) => {
             // A program goes on, so the threads must end before the directory is unlocked.

@@ -16,11 +16,11 @@ use crate::Error;
 use crate::orphaned_keys::{ExactImportError, LeasesByKey, OrphanedKeys};
 
 /// Index of the last applied entry.
-const CONSISTENT_INDEX: &[u8] = b"consistent_index";
+pub(crate) const CONSISTENT_INDEX: &[u8] = b"consistent_index";
 /// Term of the last applied entry.
-const TERM: &[u8] = b"term";
-const CONF_STATE: &[u8] = b"confState";
-const SCHEDULED_COMPACTION: &[u8] = b"scheduledCompactRev";
+pub(crate) const TERM: &[u8] = b"term";
+pub(crate) const CONF_STATE: &[u8] = b"confState";
+pub(crate) const SCHEDULED_COMPACTION: &[u8] = b"scheduledCompactRev";
 const AUTH_ENABLED: &[u8] = b"authEnabled";
 
 /// The longest time to live that a lease may have, in seconds.
@@ -243,18 +243,23 @@ impl EtcdDatabase {
 
     /// Adds the row by which etcd raises the revision: an empty one, which no request can read.
     fn raise_revision(&mut self, import: &mut Import, revision: i64) -> Result<(), Error> {
-        let record = RecordKey {
-            revision: Revision {
-                main: revision,
-                sub: 0,
-            },
-            tombstone: false,
-        };
-        let key = Bytes::from(record.encode());
+        let key = raising_key(revision);
         import.add(Bucket::Key, key.clone(), Bytes::new())?;
         self.put(Bucket::Meta, Bytes::from_static(SCHEDULED_COMPACTION), key);
         Ok(())
     }
+}
+
+/// The key of the row that raises the revision to this one.
+pub(crate) fn raising_key(revision: i64) -> Bytes {
+    let record = RecordKey {
+        revision: Revision {
+            main: revision,
+            sub: 0,
+        },
+        tombstone: false,
+    };
+    record.encode().into()
 }
 
 /// The keys that are attached to leases which do not exist.

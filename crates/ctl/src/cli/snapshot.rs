@@ -40,6 +40,19 @@ pub(crate) struct SnapshotSave {
 
 #[derive(Debug, Args)]
 pub(crate) struct SnapshotRestore {
+    #[command(flatten)]
+    pub(crate) member: NewMemberFlags,
+    /// Do not verify the snapshot's checksum; required for a file that has none, such as a copy of
+    /// etcd's database
+    #[arg(long)]
+    pub(crate) skip_hash_check: bool,
+    #[arg(hide = true)]
+    pub(crate) words: Vec<OsString>,
+}
+
+/// The member that a restore makes.
+#[derive(Debug, Args)]
+pub(crate) struct NewMemberFlags {
     /// Path to the data directory to create
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) data_dir: String,
@@ -62,10 +75,6 @@ pub(crate) struct SnapshotRestore {
     /// Comma-separated peer URLs of the restored member
     #[arg(long, value_name = "string", default_value = "http://localhost:2380")]
     pub(crate) initial_advertise_peer_urls: String,
-    /// Do not verify the snapshot's checksum; required for a file that has none, such as a copy of
-    /// etcd's database
-    #[arg(long)]
-    pub(crate) skip_hash_check: bool,
     /// Has no effect; accepted for compatibility with etcdutl
     #[arg(long = "initial-memory-map-size", value_name = "uint", default_value = "10737418240", value_parser = uint64)]
     pub(crate) _initial_memory_map_size: u64,
@@ -77,8 +86,6 @@ pub(crate) struct SnapshotRestore {
     /// only allowed with it)
     #[arg(long)]
     pub(crate) mark_compacted: bool,
-    #[arg(hide = true)]
-    pub(crate) words: Vec<OsString>,
 }
 
 #[derive(Debug, Args)]

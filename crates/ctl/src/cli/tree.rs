@@ -18,6 +18,7 @@ pub(crate) const GROUPS: [(&str, &[&str]); 6] = [
             "put",
             "tree",
             "txn",
+            "undo",
             "watch",
         ],
     ),
@@ -25,6 +26,7 @@ pub(crate) const GROUPS: [(&str, &[&str]); 6] = [
         "Cluster maintenance commands",
         &[
             "alarm",
+            "backup",
             "defrag",
             "downgrade",
             "endpoint",
@@ -112,7 +114,10 @@ pub(crate) fn tree(program: &'static str) -> clap::Command {
 
 fn has_command(program: &str, name: &str) -> bool {
     match program {
-        ETCDCTL => !["debug", "hashkv", "ls", "migrate", "top", "tree", "usage"].contains(&name),
+        ETCDCTL => ![
+            "backup", "debug", "hashkv", "ls", "migrate", "top", "tree", "undo", "usage",
+        ]
+        .contains(&name),
         ETCDUTL => [
             "completion",
             "defrag",

@@ -3,6 +3,7 @@
 mod defrag;
 mod hashkv;
 mod migrate;
+mod new_member;
 mod restore;
 mod source;
 mod status;
@@ -21,6 +22,7 @@ use crate::{Error, Terminal};
 pub(super) use defrag::run as defrag;
 pub(super) use hashkv::run as hashkv;
 pub(super) use migrate::run as migrate;
+pub(super) use new_member::NewMember;
 pub(super) use restore::run as restore;
 pub(super) use status::run as status;
 pub(super) use stopped::back_up;

@@ -30,10 +30,7 @@ pub(super) async fn save(args: SnapshotSave, session: &mut Session<'_, '_>) -> R
         return Err(Error::bad_arguments(message));
     };
     let path = PathBuf::from(path);
-    if path.is_dir() || path.to_string_lossy().ends_with(std::path::is_separator) {
-        let message = format!("{} is a directory: name a file", path.display());
-        return Err(Error::Interrupted(message));
-    }
+    refuse_directory(&path)?;
     if !args.data_dir.is_empty() {
         return save_stopped(&args, &path, session.terminal);
     }
@@ -81,12 +78,35 @@ fn save_stopped(
     path: &Path,
     terminal: &mut Terminal<'_>,
 ) -> Result<(), Error> {
+    write_whole(path, |scratch, write| {
+        offline::back_up(args, scratch, terminal, write)
+    })?;
+    Ok(terminal.say(format_args!("Snapshot saved at {}", path.display()))?)
+}
+
+/// Takes the next bytes of a file.
+pub(super) type WritePiece<'w> = &'w mut dyn FnMut(&[u8]) -> Result<(), Error>;
+
+/// Makes the file only if `fill` succeeds, which also gets a directory for temporary files.
+pub(super) fn write_whole<T>(
+    path: &Path,
+    fill: impl FnOnce(&Path, WritePiece<'_>) -> Result<T, Error>,
+) -> Result<T, Error> {
+    refuse_directory(path)?;
     let mut part = PartFile::create(path)?;
-    let write = |piece: &[u8]| part.file.write_all(piece).map_err(unwritten);
-    offline::back_up(args, directory_of(path), terminal, write)?;
+    let mut write = |piece: &[u8]| part.file.write_all(piece).map_err(unwritten);
+    let filled = fill(directory_of(path), &mut write)?;
     part.file.sync_all().map_err(unsynced)?;
     part.rename(path)?;
-    Ok(terminal.say(format_args!("Snapshot saved at {}", path.display()))?)
+    Ok(filled)
+}
+
+fn refuse_directory(path: &Path) -> Result<(), Error> {
+    if path.is_dir() || path.to_string_lossy().ends_with(std::path::is_separator) {
+        let message = format!("{} is a directory: name a file", path.display());
+        return Err(Error::Interrupted(message));
+    }
+    Ok(())
 }
 
 async fn after(limit: Option<Duration>) {

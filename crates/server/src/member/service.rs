@@ -27,7 +27,7 @@ use crate::dashboard;
 use crate::error::Error;
 use crate::http_api::HttpState;
 use crate::serve::Runtimes;
-use ferrod_backup::HeldCalls;
+use ferrod_backup::{Destination, HeldCalls, Shipping};
 use ferrod_engine::corruption_check::{self, CorruptionChecker, SummaryComparison};
 use ferrod_grpc::internal::LongReads;
 use ferrod_grpc::internal::Worker;
@@ -44,6 +44,8 @@ pub(super) struct RunningMember<'m> {
     stop: watch::Sender<bool>,
     opened: Opened,
     checker: Arc<CorruptionChecker>,
+    /// The continuous backup, once the member is ready.
+    shipping: Option<Shipping>,
     /// Whether the directory had data before this start.
     had_data: bool,
 }
@@ -108,6 +110,7 @@ impl<'m> RunningMember<'m> {
             stop,
             opened,
             checker,
+            shipping: None,
             had_data,
         })
     }
@@ -117,8 +120,17 @@ impl<'m> RunningMember<'m> {
     ///
     /// # Errors
     /// The error after which the member must not continue.
-    pub(super) async fn serve(&mut self, host: &mut Host) -> Result<Option<Ended>, Error> {
+    pub(super) async fn serve(
+        &mut self,
+        host: &mut Host,
+        destination: Option<Destination>,
+    ) -> Result<Option<Ended>, Error> {
         let engine = &self.opened.engine;
+        engine
+            .metrics
+            .archive
+            .enabled
+            .set(destination.is_some().into());
         // A recovering member refuses all requests of clients with the reason.
         if engine.recovery.is_recovering() {
             self.client_listeners.open_for_clients();
@@ -157,6 +169,13 @@ impl<'m> RunningMember<'m> {
         if self.had_data {
             self.upkeep
                 .spawn(corruption_check::request_comparison(self.checker.clone()).boxed());
+        }
+        // Only now is the state of this member known to be right.
+        if let Some((destination, log)) = destination.zip(self.opened.applied_log.clone()) {
+            let shipping = Shipping::start(engine.clone(), log, destination);
+            let shipping = shipping.map_err(|source| Error::system("start a thread", source))?;
+            self.upkeep.spawn(shipping.keep_metrics().boxed());
+            self.shipping = Some(shipping);
         }
         let dialer = self.opened.dialer().clone();
         let versions = VersionMonitor::new(self.opened.engine.clone(), dialer, self.config);
@@ -200,6 +219,9 @@ impl<'m> RunningMember<'m> {
         let _ended = self.stop.send(true);
         stop_runtimes(self.runtimes).await;
         self.opened.services.write_call_records().await;
+        if let Some(shipping) = self.shipping {
+            shipping.finish().await;
+        }
         // The last responses of this member and of others may depend on these tasks.
         drop(self.upkeep);
         self.opened.close(Some(self.peers))

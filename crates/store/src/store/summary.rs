@@ -46,6 +46,21 @@ impl Store {
             members: of_members(&self.cluster.members, self.level),
         }
     }
+
+    /// A hash that is cheap enough for every entry: of all keys with their values, revisions and
+    /// leases, the latest compaction, the auth revision and the number of leases. Backups store it, so
+    /// it must never change.
+    pub fn state_hash(&self) -> u64 {
+        /// Odd, so that no bit is lost.
+        const FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
+        let parts = [
+            self.keyspace.compacted().cast_unsigned(),
+            self.cluster.auth.revision(),
+            self.leases.read().len() as u64,
+        ];
+        let mix = |hash: u64, part| hash.wrapping_mul(FACTOR).wrapping_add(part);
+        parts.into_iter().fold(self.keyspace.keys_digest(), mix)
+    }
 }
 
 impl Summary {

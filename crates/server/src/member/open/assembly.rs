@@ -86,7 +86,11 @@ pub(super) fn start(
     let millis = since_epoch.unwrap_or_default().as_millis() as u64;
     let committed_at_start = opened.recovered.hard_state().commit;
     let held_calls = ferrod_backup::HeldCalls::new(opened.recovered.entries(), committed_at_start);
-    let machine = shared.replica(config, store, completion_queues.clone());
+    let mut machine = shared.replica(config, store, completion_queues.clone());
+    let applied_log = config
+        .continuous_backup
+        .as_ref()
+        .map(|backup| machine.keep_applied_log(backup.buffer_bytes, opened.recovered.entries()));
     let summaries = machine.summaries();
     let node = Node::start_combining(NodeParts {
         config: ferrod_node::NodeConfig {
@@ -159,6 +163,7 @@ pub(super) fn start(
         services: Arc::new(services),
         completion_queues,
         summaries,
+        applied_log,
         node,
         flush,
         hashing,

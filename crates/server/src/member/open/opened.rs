@@ -8,7 +8,7 @@ use ferrod_node::{LogIndex, Node};
 use ferrod_peer::{
     Newcomer, PeerContext, PeerDialer, PeerDirectory, PeerHandshakes, PeerThread, SchedulerCommand,
 };
-use ferrod_replica::{CompletionQueue, Replica, StartSummaries};
+use ferrod_replica::{AppliedLog, CompletionQueue, Replica, StartSummaries};
 use tokio::sync::{mpsc, watch};
 
 use crate::error::Error;
@@ -23,6 +23,8 @@ pub(in super::super) struct Opened {
     /// One for each runtime.
     pub(in super::super) completion_queues: Vec<Arc<CompletionQueue>>,
     pub(in super::super) summaries: Arc<StartSummaries>,
+    /// With a continuous backup.
+    pub(in super::super) applied_log: Option<Arc<AppliedLog>>,
     pub(super) node: Node<Replica>,
     pub(super) flush: JoinHandle<()>,
     pub(super) hashing: JoinHandle<()>,

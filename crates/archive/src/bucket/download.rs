@@ -1,0 +1,73 @@
+//! Reads a large object in parts, a few of them ahead.
+
+use std::cell::Cell;
+use std::collections::VecDeque;
+use std::io::{self, Read};
+use std::rc::Rc;
+
+use bytes::{Buf as _, Bytes};
+use object_store::ObjectStoreExt as _;
+use object_store::path::Path;
+
+use super::{Bucket, Pending};
+
+const PART_BYTES: u64 = 4 << 20;
+const PARTS_AHEAD: usize = 4;
+
+/// An object that is being read.
+pub(crate) struct Download {
+    bucket: Bucket,
+    name: String,
+    length: u64,
+    /// Where the next request begins.
+    requested: u64,
+    parts: VecDeque<Pending<Bytes>>,
+    current: Bytes,
+    position: Rc<Cell<u64>>,
+}
+
+impl Bucket {
+    pub(crate) fn download(&self, name: &str, length: u64) -> Download {
+        Download {
+            bucket: self.clone(),
+            name: name.to_owned(),
+            length,
+            requested: 0,
+            parts: VecDeque::new(),
+            current: Bytes::new(),
+            position: Rc::default(),
+        }
+    }
+}
+
+impl Download {
+    /// The number of bytes that have arrived, for a caller that gives this reader away.
+    pub(crate) fn position(&self) -> Rc<Cell<u64>> {
+        self.position.clone()
+    }
+
+    fn request_parts(&mut self) {
+        while self.parts.len() < PARTS_AHEAD && self.requested < self.length {
+            let range = self.requested..self.length.min(self.requested + PART_BYTES);
+            self.requested = range.end;
+            let (store, path) = (self.bucket.store.clone(), Path::from(self.name.as_str()));
+            let get = async move { store.get_range(&path, range).await };
+            self.parts
+                .push_back(self.bucket.start("read", &self.name, get));
+        }
+    }
+}
+
+impl Read for Download {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.current.is_empty() {
+            self.request_parts();
+            if let Some(part) = self.parts.pop_front() {
+                self.current = part.wait().map_err(io::Error::other)?;
+                self.position
+                    .update(|bytes| bytes + self.current.len() as u64);
+            }
+        }
+        (&mut self.current).reader().read(buffer)
+    }
+}

@@ -1,0 +1,164 @@
+//! The names of the files, which tell all that a list or a plan needs.
+//!
+//! ```text
+//! CLUSTER/NUMBER-NONCE/full/INDEX-REVISION-TIME
+//! CLUSTER/NUMBER-NONCE/log/INDEX-FIRST-REVISION-TIME
+//! ```
+//!
+//! `INDEX` is that of the last entry whose effect the file has, with 20 digits, so that names sort
+//! by it. `FIRST` is the index of the first entry.
+
+use std::fmt;
+
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::Offset;
+
+const TIME_FORMAT: &str = "%Y%m%dT%H%M%S%.3fZ";
+
+/// An unbroken log of one cluster, with its full backups. Its files never mix with those of another
+/// generation, which may have other entries at the same indexes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Generation {
+    /// The id of the cluster.
+    pub cluster: u64,
+    /// One more than the highest number when it began.
+    pub number: u32,
+    /// Random, in case that two generations begin at the same time.
+    pub nonce: u32,
+}
+
+impl Generation {
+    pub(crate) fn parse(cluster: u64, folder: &str) -> Option<Generation> {
+        let (number, nonce) = folder.split_once('-')?;
+        Some(Generation {
+            cluster,
+            number: number.parse().ok()?,
+            nonce: u32::from_str_radix(nonce, 16).ok()?,
+        })
+    }
+}
+
+/// The folder of the generation.
+impl fmt::Display for Generation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let cluster = cluster_folder(self.cluster);
+        write!(f, "{cluster}/{:06}-{:08x}", self.number, self.nonce)
+    }
+}
+
+pub(crate) fn cluster_folder(cluster: u64) -> String {
+    format!("{cluster:016x}")
+}
+
+pub(crate) fn parse_cluster(folder: &str) -> Option<u64> {
+    let cluster = u64::from_str_radix(folder, 16).ok()?;
+    (cluster_folder(cluster) == folder).then_some(cluster)
+}
+
+/// A place in the history of a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Moment {
+    /// The last applied entry.
+    pub index: u64,
+    /// The revision after it.
+    pub revision: i64,
+    /// By the clock of the member that has written the file, in whole milliseconds.
+    pub time: Timestamp,
+}
+
+impl fmt::Display for Moment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "revision {} at {:.3}", self.revision, self.time)
+    }
+}
+
+/// What a file contains.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FileKind {
+    /// The whole state.
+    Full,
+    /// Entries of the log.
+    Log {
+        /// The index of the first one, at least 1.
+        first: u64,
+    },
+}
+
+/// A file of a backup. Files sort by generation, and then by their ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct File {
+    /// The generation that it belongs to.
+    pub generation: Generation,
+    /// The moment up to which it restores.
+    pub end: Moment,
+    /// What it contains.
+    pub kind: FileKind,
+    /// Its length.
+    pub bytes: u64,
+}
+
+impl File {
+    /// Whether this is a full backup.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        self.kind == FileKind::Full
+    }
+
+    /// The index of the entry that must have been applied before this file.
+    #[must_use]
+    pub fn follows(&self) -> u64 {
+        match self.kind {
+            FileKind::Full => 0,
+            FileKind::Log { first } => first.saturating_sub(1),
+        }
+    }
+
+    /// The path below the URL.
+    #[must_use]
+    pub fn name(&self) -> String {
+        let (
+            generation,
+            Moment {
+                index,
+                revision,
+                time,
+            },
+        ) = (self.generation, self.end);
+        let time = time.strftime(TIME_FORMAT);
+        match self.kind {
+            FileKind::Full => format!("{generation}/full/{index:020}-{revision}-{time}"),
+            FileKind::Log { first } => {
+                format!("{generation}/log/{index:020}-{first}-{revision}-{time}")
+            }
+        }
+    }
+
+    /// Returns `None` for a name that is not exactly one of ours.
+    pub(crate) fn parse(name: &str, bytes: u64) -> Option<File> {
+        let [cluster, generation, folder, fields] = name.split('/').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let (kind, index, revision, time) =
+            match (folder, &fields.split('-').collect::<Vec<_>>()[..]) {
+                ("full", [index, revision, time]) => (FileKind::Full, *index, *revision, *time),
+                ("log", [index, first, revision, time]) => {
+                    let first = first.parse().ok().filter(|first| *first > 0)?;
+                    (FileKind::Log { first }, *index, *revision, *time)
+                }
+                _ => return None,
+            };
+        let time = DateTime::strptime(TIME_FORMAT, time).ok()?;
+        let file = File {
+            generation: Generation::parse(parse_cluster(cluster)?, generation)?,
+            end: Moment {
+                index: index.parse().ok().filter(|index| *index < u64::MAX)?,
+                revision: revision.parse().ok()?,
+                time: Offset::UTC.to_timestamp(time).ok()?,
+            },
+            kind,
+            bytes,
+        };
+        (file.follows() < file.end.index && file.name() == name).then_some(file)
+    }
+}

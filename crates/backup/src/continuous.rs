@@ -1,0 +1,143 @@
+//! The continuous backup: one member ships the applied log to a bucket, with a full backup at
+//! intervals.
+//!
+//! The members agree on nothing for this. Only committed entries are shipped, so it does no harm if
+//! two of them ship at once. `turn.rs` says who ships, `succession.rs` where that member continues,
+//! and `shipper.rs` does the work, on a thread that nothing else waits for.
+
+mod full;
+mod records;
+mod report;
+mod shipper;
+mod succession;
+mod turn;
+
+use std::io;
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+
+use ferrod_archive::{Access, Archive};
+use ferrod_config::ContinuousBackup;
+use ferrod_engine::Engine;
+use ferrod_replica::AppliedLog;
+use tokio::sync::oneshot;
+
+use report::Report;
+use shipper::Shipper;
+
+/// How long a member that stops waits for the bucket.
+const FINISH_TIMEOUT: Duration = Duration::from_secs(3);
+const METRICS_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A bucket whose settings have been checked.
+#[derive(Debug)]
+pub struct Destination {
+    archive: Archive,
+    settings: ContinuousBackup,
+}
+
+impl Destination {
+    /// Reads credentials, keys and certificates. It does not matter whether the bucket answers.
+    ///
+    /// # Errors
+    /// What is wrong with them, or with the URL.
+    pub fn open(settings: &ContinuousBackup) -> Result<Destination, ferrod_archive::Error> {
+        let mut access = Access::new(&settings.url);
+        access.endpoint.clone_from(&settings.endpoint);
+        access.ca_file.clone_from(&settings.ca_file);
+        access.key_file.clone_from(&settings.key_file);
+        access.machine_credentials = settings.machine_credentials;
+        Ok(Destination {
+            archive: Archive::create(&access)?,
+            settings: settings.clone(),
+        })
+    }
+}
+
+/// What the threads of the backup share.
+struct Shared {
+    engine: Arc<Engine>,
+    log: Arc<AppliedLog>,
+    archive: Archive,
+    settings: ContinuousBackup,
+    report: Report,
+}
+
+/// The continuous backup of a member, which runs until this is dropped.
+pub struct Shipping {
+    shared: Arc<Shared>,
+    stop: mpsc::Sender<()>,
+    /// Closed when the threads have ended.
+    ended: oneshot::Receiver<()>,
+}
+
+impl Shipping {
+    /// Starts the thread.
+    ///
+    /// # Errors
+    /// If it cannot be created.
+    pub fn start(
+        engine: Arc<Engine>,
+        log: Arc<AppliedLog>,
+        destination: Destination,
+    ) -> io::Result<Shipping> {
+        let Destination { archive, settings } = destination;
+        let shared = Arc::new(Shared {
+            report: Report::new(&engine, log.clone(), &settings.url),
+            engine,
+            log,
+            archive,
+            settings,
+        });
+        let ((stop, stopping), (running, ended)) = (mpsc::channel(), oneshot::channel());
+        let shipper = Shipper::new(shared.clone());
+        let thread = std::thread::Builder::new().name("backup-log".to_owned());
+        thread.spawn(move || {
+            shipper.run(&stopping);
+            drop(running);
+        })?;
+        Ok(Shipping {
+            shared,
+            stop,
+            ended,
+        })
+    }
+
+    /// Keeps the lag up to date, also while the thread waits for the bucket.
+    pub fn keep_metrics(&self) -> impl Future<Output = ()> + Send + use<> {
+        let shared = self.shared.clone();
+        async move {
+            loop {
+                shared.report.update_lag();
+                tokio::time::sleep(METRICS_INTERVAL).await;
+            }
+        }
+    }
+
+    /// Ships what is left, unless the bucket takes too long.
+    pub async fn finish(mut self) {
+        let _ended_already = self.stop.send(());
+        if tokio::time::timeout(FINISH_TIMEOUT, &mut self.ended)
+            .await
+            .is_err()
+        {
+            tracing::warn!("stopping before the continuous backup is complete");
+            self.shared.archive.cancel();
+            let _closed = (&mut self.ended).await;
+        }
+    }
+}
+
+impl Drop for Shipping {
+    fn drop(&mut self) {
+        self.shared.archive.cancel();
+    }
+}
+
+/// Waits for a future of the engine on a thread without a runtime.
+fn wait_for<T>(future: impl Future<Output = T>) -> Option<T> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .build();
+    Some(runtime.ok()?.block_on(future))
+}

@@ -1,0 +1,43 @@
+//! `backup`: reads a continuous backup, without a server.
+
+mod export;
+mod list;
+mod past;
+mod reading;
+mod restore;
+mod signals;
+
+pub(crate) use past::BackupPast;
+
+use crate::Error;
+use crate::cli::BackupCommand;
+use crate::session::Session;
+
+pub(super) fn run(command: BackupCommand, session: &mut Session<'_, '_>) -> Result<(), Error> {
+    match command {
+        BackupCommand::Export(args) => export::run(&args, session.terminal),
+        BackupCommand::List(args) => list::run(&args, session),
+        BackupCommand::Restore(args) => restore::run(&args, session.terminal),
+        BackupCommand::Verify(args) => restore::verify(&args, session.terminal),
+    }
+}
+
+impl From<ferrod_archive::Error> for Error {
+    fn from(error: ferrod_archive::Error) -> Error {
+        ferrod_replay::Error::from(error).into()
+    }
+}
+
+impl From<ferrod_replay::Error> for Error {
+    fn from(error: ferrod_replay::Error) -> Error {
+        match error {
+            ferrod_replay::Error::Archive(ferrod_archive::Error::Settings(text)) => {
+                Error::BadArguments(text)
+            }
+            ferrod_replay::Error::Archive(ferrod_archive::Error::Canceled) => {
+                Error::Interrupted(error.to_string())
+            }
+            error => Error::Failed(error.to_string()),
+        }
+    }
+}

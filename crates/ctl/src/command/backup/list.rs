@@ -1,0 +1,41 @@
+//! `backup list`: the windows that can be restored.
+
+use ferrod_archive::Target;
+
+use super::reading;
+use crate::Error;
+use crate::cli::BackupList;
+use crate::command::text;
+use crate::print::{BackupWindows, Format, Style};
+use crate::session::Session;
+
+pub(super) fn run(args: &BackupList, session: &mut Session<'_, '_>) -> Result<(), Error> {
+    let [url] = args.words.as_slice() else {
+        return Err(Error::bad_arguments(
+            "backup list expects one argument <url>",
+        ));
+    };
+    let style = Style {
+        format: Format::parse(&session.flags.write_out)?,
+        hex: false,
+        value_only: false,
+    };
+    let archive = reading::open(&text(url), &args.bucket)?;
+    session
+        .terminal
+        .announce("listing the files of the backup")?;
+    let mut windows = BackupWindows::default();
+    for cluster in reading::clusters(&archive, &args.bucket)? {
+        let catalog = archive.catalog(cluster)?;
+        catalog
+            .windows()
+            .iter()
+            .for_each(|window| windows.add(window));
+        if let Err(error) = catalog.plan(Target::Newest) {
+            session
+                .terminal
+                .complain(format_args!("Warning: cluster {cluster:x}: {error}\n"))?;
+        }
+    }
+    session.show(&windows, &style)
+}

@@ -1,0 +1,80 @@
+//! The keys at one moment of a backup, for `undo`.
+
+use bytes::Bytes;
+use ferrod_client::proto::KeyValue;
+use ferrod_mvcc::{KeyRange, RangeQuery, Views};
+use ferrod_replay::Replay;
+use tempfile::TempDir;
+
+use super::reading::{self, Reading};
+use super::signals::Signals;
+use crate::cli::{BucketFlags, MomentFlags};
+use crate::error::chain;
+use crate::{Error, Terminal};
+
+/// A moment that has been rebuilt in a temporary database.
+pub(crate) struct BackupPast {
+    replay: Replay,
+    views: Views,
+    /// Dropped last, when the database in it is closed.
+    _scratch: TempDir,
+}
+
+impl BackupPast {
+    /// Blocks. At SIGINT or SIGTERM it removes its files and fails. If the URL has backups of several
+    /// clusters and the flags name none, that of `live_cluster` is read.
+    pub(crate) fn open(
+        url: &str,
+        bucket: &BucketFlags,
+        live_cluster: u64,
+        moment: &MomentFlags,
+        terminal: &mut Terminal<'_>,
+    ) -> Result<BackupPast, Error> {
+        let reading = Reading::new(url, bucket, moment)?.preferring(live_cluster);
+        let _signals = Signals::watch(reading.archive.clone(), 0)?;
+        let scratch = reading::scratch_in(&std::env::temp_dir())?;
+        let mut replay = reading.replay(reading::create_database(&scratch)?, terminal)?;
+        let views = replay.views()?;
+        // The open database needs no name, so nothing is left if the process is killed.
+        let _removed_later = std::fs::remove_dir_all(scratch.path());
+        Ok(BackupPast {
+            replay,
+            views,
+            _scratch: scratch,
+        })
+    }
+
+    pub(crate) fn revision(&self) -> i64 {
+        self.replay.moment().revision
+    }
+
+    pub(crate) fn generation(&self) -> u32 {
+        self.replay.generation().number
+    }
+
+    /// The id of the cluster that has written the backup.
+    pub(crate) fn cluster(&self) -> u64 {
+        self.replay.generation().cluster
+    }
+
+    /// The first keys of a range, given as in a request.
+    pub(crate) fn page(
+        &mut self,
+        key: &[u8],
+        range_end: &[u8],
+        limit: usize,
+    ) -> Result<Vec<KeyValue>, Error> {
+        let query = RangeQuery {
+            limit: limit.try_into().unwrap_or(i64::MAX),
+            ..RangeQuery::new(KeyRange::from_request(key, range_end))
+        };
+        let (mut reader, mut page) = (self.views.reader(), Vec::new());
+        let read = reader.range(&reader.view(), &query, &mut |row| {
+            page.push(prost::Message::decode(Bytes::copy_from_slice(row.encoded)));
+        });
+        read.map_err(|error| Error::Failed(chain(&error)))?;
+        page.into_iter()
+            .collect::<Result<_, _>>()
+            .map_err(|error| Error::Failed(chain(&error)))
+    }
+}

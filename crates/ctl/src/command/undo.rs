@@ -1,0 +1,225 @@
+//! `undo`: sets keys back to an earlier revision.
+
+#[cfg_attr(not(feature = "offline"), path = "undo/without_backup.rs")]
+mod from_backup;
+mod report;
+
+use std::io::{self, IsTerminal as _};
+
+use ferrod_client::{Client, KeyRange};
+use ferrod_undo::{History, Keys, LostLeases, Past, Plan, Writer};
+
+use super::bytes;
+use crate::cli::Undo;
+use crate::interrupt::Interrupt;
+use crate::session::{Session, Timeout};
+use crate::terminal::read_line;
+use crate::{Error, Terminal};
+use report::{Progress, Tally};
+
+/// Flags that say how to read a backup.
+const BACKUP_FLAGS: [&str; 6] = [
+    "backup-ca-file",
+    "backup-endpoint",
+    "backup-key-file",
+    "backup-machine-credentials",
+    "cluster-id",
+    "generation",
+];
+
+/// The moment that keys are set back to, after a time has been resolved.
+struct Moment {
+    revision: i64,
+    /// Known only for a backup.
+    generation: Option<u32>,
+}
+
+/// Compares, shows the plan, asks, and writes.
+pub(super) async fn run(args: Undo, session: &mut Session<'_, '_>) -> Result<(), Error> {
+    let keys = keys(&args, session)?;
+    check_flags(&args, session)?;
+    let (client, _) = session.client(Timeout::FlagOrEnvironment).await?;
+    let terminal = &mut *session.terminal;
+    let mut interrupt = Interrupt::new()?;
+    let agreed = tokio::select! {
+        agreed = agree(&args, &keys, &client, terminal) => agreed?,
+        () = interrupt.received() => {
+            terminal.complain("\n")?;
+            return Err(Error::Interrupted("interrupted; nothing was written".into()));
+        }
+    };
+    let Some((mut plan, moment)) = agreed else {
+        return Ok(());
+    };
+
+    let mut tally = Tally::new(&plan);
+    let mut progress = Progress::writing(plan.counts().writes());
+    let writer = plan.write(&client).map_err(explained)?;
+    let writer = writer.with_keys_max(args.max_txn_ops);
+    let written = tokio::select! {
+        written = write(writer, &mut tally, &mut progress, terminal) => written,
+        () = interrupt.received() => Err(Error::Interrupted("interrupted".into())),
+    };
+    progress.erase(terminal);
+    match written {
+        Ok(()) => tally.finished(&moment, terminal),
+        Err(error) => {
+            // The error matters more than a closed output.
+            let _ = tally.stopped(&moment, terminal);
+            Err(error)
+        }
+    }
+}
+
+fn keys(args: &Undo, session: &Session<'_, '_>) -> Result<Keys, Error> {
+    // `--prefix` of other commands has no value. Here it would swallow a `--dry-run` after it.
+    let is_flag = |word: &&str| {
+        let name = word.strip_prefix("--");
+        let name = name.and_then(|name| name.split('=').next());
+        name.is_some_and(|name| session.line.path.long_flag(name).is_some())
+    };
+    let mut texts = args.prefix.iter().filter_map(|prefix| prefix.to_str());
+    if texts.any(|text| is_flag(&text)) {
+        let message = "--prefix of undo needs a value, as in --prefix /app/";
+        return Err(Error::bad_arguments(message));
+    }
+    if args.prefix.is_empty() && args.words.is_empty() {
+        return Err(Error::bad_arguments("undo needs --prefix or a key"));
+    }
+    if args.words.iter().any(|key| key.is_empty()) {
+        return Err(Error::bad_arguments("a key cannot be empty"));
+    }
+    let prefixes = args.prefix.iter().cloned().map(bytes).map(KeyRange::prefix);
+    let singles = args.words.iter().cloned().map(bytes).map(KeyRange::single);
+    Ok(Keys::new(prefixes.chain(singles)))
+}
+
+fn check_flags(args: &Undo, session: &Session<'_, '_>) -> Result<(), Error> {
+    let refuse = |message: &str| Err(Error::bad_arguments(message));
+    match (args.moment.to_revision, &args.moment.to_time) {
+        (None, None) => return refuse("undo needs --to-revision or --to-time"),
+        (Some(_), Some(_)) => return refuse("--to-revision and --to-time exclude each other"),
+        (Some(..1), None) => return refuse("--to-revision must be at least 1"),
+        (None, Some(_)) if args.from.is_none() => {
+            return refuse(
+                "the history of a cluster has no times: use --to-revision, or name a continuous backup with --from",
+            );
+        }
+        _ => {}
+    }
+    let mut given = BACKUP_FLAGS.iter().filter(|it| session.line.has_flag(it));
+    if let Some(flag) = given.next().filter(|_| args.from.is_none()) {
+        return refuse(&format!("--{flag} needs --from"));
+    }
+    if session.flags.write_out != "simple" {
+        let message = "undo has only the output format simple";
+        return Err(Error::Unsupported(message.into()));
+    }
+    Ok(())
+}
+
+/// Makes the plan and shows it. Returns it if it is to be written.
+async fn agree(
+    args: &Undo,
+    keys: &Keys,
+    client: &Client,
+    terminal: &mut Terminal<'_>,
+) -> Result<Option<(Plan, Moment)>, Error> {
+    let (mut plan, moment) = match &args.from {
+        Some(url) => {
+            let cluster = cluster_id(client).await?;
+            let (mut past, moment) = from_backup::open(url, args, cluster, terminal)?;
+            let plan = compare(client, keys, &mut past, args.lost_leases, terminal);
+            (plan.await?, moment)
+        }
+        None => {
+            let revision = args.moment.to_revision.unwrap_or_default();
+            let mut past = History::new(client, revision).map_err(explained)?;
+            let plan = compare(client, keys, &mut past, args.lost_leases, terminal);
+            let moment = Moment {
+                revision,
+                generation: None,
+            };
+            (plan.await?, moment)
+        }
+    };
+    report::plan(&mut plan, &moment, args.dry_run, terminal).await?;
+    let writes = plan.counts().writes();
+    if writes == 0 || args.dry_run {
+        terminal.say("Nothing was written.")?;
+        return Ok(None);
+    }
+    if !args.yes {
+        ask(writes, terminal).await?;
+    }
+    Ok(Some((plan, moment)))
+}
+
+/// The id of the cluster, by a call that each user may make.
+async fn cluster_id(client: &Client) -> Result<u64, Error> {
+    let answer = client.lease_time_to_live(0, false).await?;
+    Ok(answer.header.unwrap_or_default().cluster_id)
+}
+
+async fn compare(
+    client: &Client,
+    keys: &Keys,
+    past: &mut impl Past,
+    lost_leases: LostLeases,
+    terminal: &mut Terminal<'_>,
+) -> Result<Plan, Error> {
+    let mut progress = Progress::comparing();
+    let show = |compared| progress.set(compared, terminal);
+    let plan = Plan::make(client, keys, past, lost_leases, show).await;
+    progress.erase(terminal);
+    plan.map_err(explained)
+}
+
+/// Fails unless a person agrees.
+async fn ask(writes: u64, terminal: &mut Terminal<'_>) -> Result<(), Error> {
+    let Some(mut input) = terminal.take_input().filter(|_| io::stdin().is_terminal()) else {
+        let message = "nothing was written: there is no terminal to ask, so add --yes";
+        return Err(Error::Failed(message.into()));
+    };
+    terminal.complain(format_args!("Change {}? [y/N] ", report::keys(writes)))?;
+    // On another thread, so that a signal is noticed meanwhile.
+    let answer = tokio::task::spawn_blocking(move || read_line(input.as_mut()));
+    let answer = answer.await.map_err(io::Error::other)??;
+    match &answer.unwrap_or_default().trim_ascii().to_ascii_lowercase()[..] {
+        b"y" | b"yes" => Ok(()),
+        _ => Err(Error::Failed("not confirmed; nothing was written".into())),
+    }
+}
+
+async fn write(
+    mut writer: Writer<'_>,
+    tally: &mut Tally,
+    progress: &mut Progress,
+    terminal: &mut Terminal<'_>,
+) -> Result<(), Error> {
+    while let Some(settled) = writer.next().await.map_err(explained)? {
+        for (change, outcome) in settled {
+            if let Some(line) = tally.add(&change, outcome) {
+                progress.erase(terminal);
+                terminal.say(line)?;
+            }
+        }
+        progress.set(tally.settled(), terminal);
+    }
+    Ok(())
+}
+
+/// Adds what the user can do about an error.
+fn explained(error: ferrod_undo::Error) -> Error {
+    use ferrod_undo::Error::*;
+    let advice = match error {
+        Call(error) => return Error::Call(error),
+        Compacted(_) => "; if the cluster has a continuous backup, name it with --from",
+        Future(_) => "; if the revision is from before a restore, name the backup with --from",
+        Overtaken => "; nothing was written, so run the command again",
+        MayNotRead(_) | MayNotWrite(_) => "; undo needs the permission readwrite for its keys",
+        Spool(_) => "; TMPDIR names the folder for it",
+        _ => "",
+    };
+    Error::Failed(format!("{error}{advice}"))
+}

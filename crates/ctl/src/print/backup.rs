@@ -1,0 +1,95 @@
+//! The windows of a continuous backup.
+
+use std::io::{self, Write};
+
+use ferrod_archive::Window;
+use ferrod_gotext::format_size;
+use serde::Serialize;
+
+use super::table::TextTable;
+use super::{Printable, Style};
+
+/// What `backup list` prints.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct BackupWindows {
+    windows: Vec<Row>,
+}
+
+#[derive(Debug, Serialize)]
+struct Row {
+    cluster: String,
+    generation: u32,
+    first_revision: i64,
+    last_revision: i64,
+    first_time: String,
+    last_time: String,
+    full_backups: usize,
+    log_files: usize,
+    bytes: u64,
+}
+
+impl BackupWindows {
+    pub(crate) fn add(&mut self, window: &Window) {
+        let (first, last) = (window.first(), window.last());
+        let files = window.full_backups().iter().chain(window.logs());
+        self.windows.push(Row {
+            cluster: format!("{:x}", window.generation().cluster),
+            generation: window.generation().number,
+            first_revision: first.revision,
+            last_revision: last.revision,
+            first_time: format!("{:.3}", first.time),
+            last_time: format!("{:.3}", last.time),
+            full_backups: window.full_backups().len(),
+            log_files: window.logs().len(),
+            bytes: files.map(|file| file.bytes).sum(),
+        });
+    }
+}
+
+impl Printable for BackupWindows {
+    fn simple(&self, _: &Style, out: &mut dyn Write) -> io::Result<()> {
+        self.windows.iter().try_for_each(|row| {
+            writeln!(
+                out,
+                "cluster {}, generation {}: from revision {} at {} to revision {} at {}, {}",
+                row.cluster,
+                row.generation,
+                row.first_revision,
+                row.first_time,
+                row.last_revision,
+                row.last_time,
+                format_size(row.bytes)
+            )
+        })
+    }
+
+    fn json(&self, _: &Style) -> impl Serialize {
+        self
+    }
+
+    fn table(&self) -> Option<TextTable> {
+        let columns = [
+            "cluster",
+            "generation",
+            "revisions",
+            "from",
+            "to",
+            "full backups",
+            "log files",
+            "size",
+        ];
+        let rows = self.windows.iter().map(|row| {
+            vec![
+                row.cluster.clone(),
+                row.generation.to_string(),
+                format!("{} to {}", row.first_revision, row.last_revision),
+                row.first_time.clone(),
+                row.last_time.clone(),
+                row.full_backups.to_string(),
+                row.log_files.to_string(),
+                format_size(row.bytes),
+            ]
+        });
+        Some(TextTable::new(&columns, rows))
+    }
+}

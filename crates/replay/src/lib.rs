@@ -1,0 +1,29 @@
+//! Rebuilds a moment of a continuous backup: loads a full backup into a database, and applies the log
+//! after it with the state machine of a member.
+//!
+//! There is no clock, so no lease ends meanwhile. After each entry the state is compared with the hash
+//! that the cluster has recorded. Changes of the members are left out, because a restore replaces them.
+//!
+//! ```no_run
+//! use std::sync::Arc;
+//!
+//! use ferrod_archive::{Access, Archive, Target};
+//! use ferrod_mvcc::backend::Memory;
+//! use ferrod_replay::{Replay, Source};
+//!
+//! let archive = Archive::open(&Access::new("s3://backups/main"))?;
+//! let source = Source::new(archive, 0xcdf8_1819_4e3a_8c32, None);
+//! let replay = Replay::to(source, Target::Revision(90), Arc::new(Memory::new()), &mut |_done, _total| {})?;
+//! println!("rebuilt {}", replay.moment());
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod error;
+mod follow;
+mod machine;
+mod replay;
+mod source;
+
+pub use error::Error;
+pub use replay::{Progress, Replay};
+pub use source::Source;

@@ -1,0 +1,296 @@
+//! Carries out a plan.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use ferrod_archive::{FetchedLog, File, Generation, Moment, Plan, Record, State, Target};
+use ferrod_mvcc::Views;
+use ferrod_mvcc::backend::Backend;
+use ferrod_snapshot::{Backup, Header};
+
+use crate::error::Error;
+use crate::machine::{self, Fault, Machine};
+use crate::source::Source;
+
+/// Limits of the log files that are downloaded ahead.
+const AHEAD_FILES: usize = 64;
+const AHEAD_BYTES: u64 = 32 << 20;
+
+/// Is told how many bytes of the files are done, and how many there are.
+pub type Progress<'p> = &'p mut dyn FnMut(u64, u64);
+
+/// A database with one moment of a backup.
+pub struct Replay {
+    pub(crate) source: Source,
+    machine: Machine,
+    backend: Arc<dyn Backend>,
+    base: File,
+    moment: Moment,
+    /// What is wrong with the newer full backups that were passed over.
+    passed_over: Vec<ferrod_archive::Error>,
+}
+
+/// A full backup that has been received, and the log to apply to it.
+struct Start {
+    base: File,
+    header: Header,
+    plan: Plan,
+    passed_over: Vec<ferrod_archive::Error>,
+}
+
+impl Replay {
+    /// Rebuilds a moment in an empty database.
+    ///
+    /// # Errors
+    /// [`Error`]. The caller must delete the database then.
+    pub fn to(
+        source: Source,
+        target: Target,
+        backend: Arc<dyn Backend>,
+        progress: Progress<'_>,
+    ) -> Result<Replay, Error> {
+        let plan = source.quick_plan(target)?;
+        let start = Start::receive(&source, plan, &backend, progress)?;
+        let (mut replay, plan) = Replay::install(source, backend, start)?;
+        let (logs, base_bytes) = (replay.unapplied(&plan.logs), replay.base.bytes);
+        replay.apply(logs, target, &mut |done, total| {
+            progress(base_bytes + done, base_bytes + total)
+        })?;
+        replay.machine.settle()?;
+        Ok(replay)
+    }
+
+    /// Receives another full backup beside the present state, which stays if that fails.
+    pub(crate) fn start_over(self, plan: Plan) -> Result<(Replay, Result<(), Error>), Error> {
+        let start = match Start::receive(&self.source, plan, &self.backend, &mut |_, _| {}) {
+            Ok(start) => start,
+            Err(error) => return Ok((self, Err(error))),
+        };
+        drop(self.machine);
+        let (mut replay, plan) = Replay::install(self.source, self.backend, start)?;
+        let applied = replay.apply(replay.unapplied(&plan.logs), Target::Newest, &mut |_, _| {});
+        Ok((replay, applied))
+    }
+
+    fn install(
+        source: Source,
+        backend: Arc<dyn Backend>,
+        start: Start,
+    ) -> Result<(Replay, Plan), Error> {
+        let Start {
+            base,
+            header,
+            plan,
+            passed_over,
+        } = start;
+        let machine = Machine::install(&backend, base.end.index)?;
+        let found = machine.state();
+        let recorded = State {
+            revision: header.revision,
+            hash: header.context[..]
+                .try_into()
+                .map_or(found.hash, u64::from_le_bytes),
+        };
+        machine::compare(found, recorded).map_err(|difference| Error::Diverged {
+            text: format!("the file {} {difference}", base.name()),
+            last_good: plan
+                .bases
+                .iter()
+                .find(|file| **file < base)
+                .map(|file| (file.generation, file.end))
+                .or(plan.earlier),
+        })?;
+        let replay = Replay {
+            source,
+            machine,
+            backend,
+            base,
+            moment: base.end,
+            passed_over,
+        };
+        Ok((replay, plan))
+    }
+
+    /// The moment that the database has.
+    #[must_use]
+    pub fn moment(&self) -> Moment {
+        self.moment
+    }
+
+    /// The generation that it is from.
+    #[must_use]
+    pub fn generation(&self) -> Generation {
+        self.base.generation
+    }
+
+    /// The full backup that it began with.
+    #[must_use]
+    pub fn base(&self) -> File {
+        self.base
+    }
+
+    /// What is wrong with newer full backups, which an older one and more of the log have replaced.
+    #[must_use]
+    pub fn passed_over(&self) -> &[ferrod_archive::Error] {
+        &self.passed_over
+    }
+
+    /// The keys, for reading.
+    ///
+    /// # Errors
+    /// [`Error::Storage`].
+    pub fn views(&mut self) -> Result<Views, Error> {
+        self.machine.settle()?;
+        Ok(self.machine.views().clone())
+    }
+
+    /// Passes on the pieces of a backup in etcd's format, each with the length of the whole.
+    ///
+    /// # Errors
+    /// [`Error::Storage`], and those of `write`.
+    pub fn export<E: From<Error>>(
+        mut self,
+        mut write: impl FnMut(&[u8], u64) -> Result<(), E>,
+    ) -> Result<(), E> {
+        // Nothing is deleted meanwhile, so no rows are held.
+        let export = self.views()?.export(0).map_err(Error::storage)?;
+        let mut pieces = Backup::new(export).map_err(Error::storage)?;
+        let total = pieces.file_bytes();
+        pieces.try_for_each(|piece| write(&piece.map_err(Error::storage)?, total))
+    }
+
+    /// Returns the database, with everything on disk.
+    ///
+    /// # Errors
+    /// [`Error::Storage`].
+    pub fn into_database(mut self) -> Result<Arc<dyn Backend>, Error> {
+        self.machine.settle()?;
+        Ok(self.backend)
+    }
+
+    /// Those of the files, which are in order, that end after the present moment.
+    pub(crate) fn unapplied<'f>(&self, logs: &'f [File]) -> &'f [File] {
+        &logs[logs.partition_point(|file| file.end.index <= self.moment.index)..]
+    }
+
+    /// Applies an unbroken log up to the target.
+    pub(crate) fn apply(
+        &mut self,
+        logs: &[File],
+        target: Target,
+        progress: Progress<'_>,
+    ) -> Result<(), Error> {
+        let (mut done, total) = (0, logs.iter().map(|file| file.bytes).sum());
+        let (mut waiting, mut ahead_bytes) = (logs.iter(), 0);
+        let mut ahead: VecDeque<FetchedLog> = VecDeque::new();
+        for file in logs {
+            if self.has_reached(target) {
+                break;
+            }
+            while ahead.len() < AHEAD_FILES
+                && ahead_bytes < AHEAD_BYTES
+                && let Some(next) = waiting.next()
+            {
+                ahead.push_back(self.source.archive.fetch_log(*next));
+                ahead_bytes += next.bytes;
+            }
+            let fetched = ahead.pop_front().expect("at least this file is fetched");
+            ahead_bytes -= file.bytes;
+            let records = fetched
+                .records()
+                .map_err(|error| Error::of_file(error, self.last_good()))?;
+            self.apply_file(file, records, target)?;
+            done += file.bytes;
+            progress(done, total);
+        }
+        Ok(())
+    }
+
+    fn apply_file(
+        &mut self,
+        file: &File,
+        records: Vec<Record>,
+        target: Target,
+    ) -> Result<(), Error> {
+        let applied = self.moment.index;
+        for record in records
+            .into_iter()
+            .skip_while(|record| record.index <= applied)
+        {
+            if self.has_reached(target)
+                || matches!(target, Target::Time(time) if record.time > time)
+            {
+                break;
+            }
+            let (index, time) = (record.index, record.time);
+            self.machine.apply(record).map_err(|fault| match fault {
+                Fault::Storage(error) => error,
+                Fault::Diverged(difference) => Error::Diverged {
+                    text: format!("entry {index} in {} {difference}", file.name()),
+                    last_good: self.last_good(),
+                },
+            })?;
+            let revision = self.machine.revision();
+            self.moment = Moment {
+                index,
+                revision,
+                time,
+            };
+        }
+        Ok(())
+    }
+
+    fn has_reached(&self, target: Target) -> bool {
+        matches!(target, Target::Revision(revision) if self.moment.revision >= revision)
+    }
+
+    pub(crate) fn last_good(&self) -> Option<(Generation, Moment)> {
+        Some((self.generation(), self.moment))
+    }
+}
+
+impl Start {
+    /// Receives the newest full backup of the plan that can be read.
+    fn receive(
+        source: &Source,
+        mut plan: Plan,
+        backend: &Arc<dyn Backend>,
+        progress: Progress<'_>,
+    ) -> Result<Start, Error> {
+        let mut passed_over = Vec::new();
+        let mut tried = Vec::new();
+        while let Some(&base) = plan.bases.iter().find(|file| !tried.contains(*file)) {
+            let logs = plan
+                .logs
+                .iter()
+                .filter(|file| file.end.index > base.end.index);
+            let total = base.bytes + logs.map(|file| file.bytes).sum::<u64>();
+            match machine::receive(&source.archive, base, backend, &mut |done| {
+                progress(done, total)
+            }) {
+                Ok(header) => {
+                    return Ok(Start {
+                        base,
+                        header,
+                        plan,
+                        passed_over,
+                    });
+                }
+                Err(Error::Unusable { cause, .. }) => passed_over.push(cause),
+                Err(error) => return Err(error),
+            }
+            if tried.is_empty() && plan.target == Target::Newest {
+                plan = source.plan(plan.target)?;
+            }
+            tried.push(base);
+        }
+        Err(match passed_over.swap_remove(0) {
+            // The right key mends this, and no earlier moment is likely to open without it.
+            cause @ ferrod_archive::Error::Key { .. } => cause.into(),
+            cause => Error::Unusable {
+                cause,
+                last_good: plan.earlier,
+            },
+        })
+    }
+}
