@@ -191,6 +191,7 @@ fn after_removal(files: &[File], full_backups: usize, age: u64) -> Catalog {
     catalog
 }
 
+/// covers: P-B-06
 #[test]
 fn every_kept_moment_can_still_be_restored() {
     let logs = (0..20).map(|step| log(step * 5 + 1, step * 5 + 5));

@@ -220,7 +220,9 @@ fn default(arg: &Arg) -> String {
         (Some("string"), _) if !value.is_empty() => format!(" (default \"{value}\")"),
         (Some("strings"), _) => format!(" (default [{value}])"),
         (Some("duration"), _) => format!(" (default {value})"),
-        (Some("int" | "uint"), _) if value != "0" => format!(" (default {value})"),
+        (Some("int" | "uint"), _) if value != "0" && !value.is_empty() => {
+            format!(" (default {value})")
+        }
         _ => String::new(),
     }
 }

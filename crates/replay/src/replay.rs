@@ -26,6 +26,8 @@ pub struct Replay {
     backend: Arc<dyn Backend>,
     base: File,
     moment: Moment,
+    /// The end of the window before.
+    earlier: Option<(Generation, Moment)>,
     /// What is wrong with the newer full backups that were passed over.
     passed_over: Vec<ferrod_archive::Error>,
 }
@@ -106,6 +108,7 @@ impl Replay {
             backend,
             base,
             moment: base.end,
+            earlier: plan.earlier,
             passed_over,
         };
         Ok((replay, plan))
@@ -127,6 +130,14 @@ impl Replay {
     #[must_use]
     pub fn base(&self) -> File {
         self.base
+    }
+
+    /// The end of the previous window, if it has a higher revision. Then the cluster was set back, or
+    /// has begun again without its data.
+    #[must_use]
+    pub fn abandoned(&self) -> Option<(Generation, Moment)> {
+        self.earlier
+            .filter(|(_, end)| end.revision > self.moment.revision)
     }
 
     /// What is wrong with newer full backups, which an older one and more of the log have replaced.

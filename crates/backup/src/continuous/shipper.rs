@@ -25,6 +25,8 @@ const FULL_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The limit of the pause between generations. A bucket that cannot keep up with the log would
 /// otherwise be filled with full backups.
 const GENERATION_PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
+/// Each try lists the bucket, and a right to delete may be missing for good.
+const TIDY_PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
 
 /// What the thread of a full backup reports, in this order.
 enum FullEvent {
@@ -46,6 +48,8 @@ pub(super) struct Shipper {
     running_full: Option<(Generation, Receiver<FullEvent>)>,
     full_pause: Pause,
     generation_pause: Pause,
+    /// `Some` while the removal of old files must be repeated.
+    tidy_pause: Option<Pause>,
 }
 
 /// A pause that doubles each time.
@@ -80,6 +84,7 @@ impl Shipper {
             running_full: None,
             full_pause: Pause::default(),
             generation_pause: Pause::default(),
+            tidy_pause: None,
         }
     }
 
@@ -112,12 +117,9 @@ impl Shipper {
                 if self.retry_at.take().is_some() {
                     self.shared.report.outcome(Step::Log, None);
                     self.full_pause = Pause::default();
+                    self.tidy_pause = self.tidy_pause.take().map(|_| Pause::default());
                 }
-                if let Some(progress) = self.progress.filter(|progress| self.is_full_due(progress))
-                    && (!is_last || progress.full.is_none())
-                {
-                    self.start_full(progress.generation);
-                }
+                self.start_due_work(is_last);
             }
             Err(Error::Canceled) => {}
             Err(error) => {
@@ -220,11 +222,25 @@ impl Shipper {
         self.shared.report.progress(&progress);
     }
 
+    /// Starts a full backup, or repeats the removal of old files.
+    fn start_due_work(&mut self, is_last: bool) {
+        let Some(progress) = self.progress.filter(|_| self.running_full.is_none()) else {
+            return;
+        };
+        let is_tidy_due = self
+            .tidy_pause
+            .as_ref()
+            .is_some_and(|pause| self.now() >= pause.until);
+        match (progress.full, self.is_full_due(&progress)) {
+            (Some(_), _) if is_last => {}
+            (_, true) => self.start_thread(progress.generation, true),
+            (Some(_), false) if is_tidy_due => self.start_thread(progress.generation, false),
+            (_, false) => {}
+        }
+    }
+
     fn is_full_due(&self, progress: &Progress) -> bool {
-        if self.running_full.is_some()
-            || self.now() < self.full_pause.until
-            || progress.end.is_none()
-        {
+        if self.now() < self.full_pause.until || progress.end.is_none() {
             return false;
         }
         let Shared {
@@ -247,15 +263,18 @@ impl Shipper {
             && !cluster.alarms.is_raised(AlarmType::Corrupt)
     }
 
-    fn start_full(&mut self, generation: Generation) {
+    fn start_thread(&mut self, generation: Generation, writes: bool) {
         let (tell, events) = mpsc::channel();
         let shared = self.shared.clone();
         drop(background::run("backup-full", move || {
-            let written = full::write(&shared, generation);
-            let is_written = written.is_ok();
-            if tell.send(FullEvent::Written(written)).is_ok() && is_written {
-                let _stopped = tell.send(FullEvent::Tidied(full::tidy(&shared, generation)));
+            if writes {
+                let written = full::write(&shared, generation);
+                let has_failed = written.is_err();
+                if tell.send(FullEvent::Written(written)).is_err() || has_failed {
+                    return;
+                }
             }
+            let _stopped = tell.send(FullEvent::Tidied(full::tidy(&shared, generation)));
         }));
         self.running_full = Some((generation, events));
     }
@@ -295,6 +314,9 @@ impl Shipper {
 
     fn on_tidied(&mut self, oldest: Result<Option<Moment>, Failure>, progress: Option<Progress>) {
         self.report(Step::Removal, oldest.as_ref().err());
+        let mut pause = self.tidy_pause.take().unwrap_or_default();
+        pause.begin(self.now(), TIDY_PAUSE_MAX);
+        self.tidy_pause = oldest.is_err().then_some(pause);
         match (oldest, progress) {
             (Ok(Some(oldest)), Some(progress)) => {
                 let full = progress.full.map(|(_, newest)| (oldest, newest));

@@ -111,6 +111,14 @@ impl<'f> Reading<'f> {
                 "Warning: {fault}; an older full backup was used instead\n"
             ))?;
         }
+        if let Some((generation, end)) =
+            replay.abandoned().filter(|_| self.target == Target::Newest)
+        {
+            let number = generation.number;
+            terminal.complain(format_args!(
+                "Warning: the older generation {number} reaches {end}; if the cluster has begun again without its data, use --generation {number}\n"
+            ))?;
+        }
         Ok(replay)
     }
 
