@@ -46,7 +46,7 @@ pub struct Options {
     pub is_alone: bool,
 }
 
-/// Loses all data three times, and restores them.
+/// Loses all data four times, and restores them.
 ///
 /// # Errors
 /// When a command fails, or something is not as it was.
@@ -98,6 +98,10 @@ fn restore(member: usize, data_dir: &Path) -> String {
     )
 }
 
+fn bucket_url(folder: &Path) -> String {
+    format!("file://{}/bucket", folder.display())
+}
+
 /// A cluster with TLS, and the folder in which the operator works.
 struct Drill {
     folder: PathBuf,
@@ -122,6 +126,7 @@ impl Drill {
         let program = Program::ferrod()?
             .clients_over_tls()
             .peers_over_tls()
+            .flag(format!("--backup-url={}", bucket_url(folder)))
             .flag("--client-cert-auth")
             .flag(format!("--trusted-ca-file={ca}"))
             .flag(format!("--cert-file={cert}"))
@@ -229,6 +234,8 @@ impl Drill {
         )?;
 
         self.cluster.kill_all()?;
+        // The page expects the backup of one cluster, and this restore may give another id.
+        std::fs::remove_dir_all(self.folder.join("bucket"))?;
         for member in self.cluster.members() {
             let data_dir = self.cluster.setup(member).data_dir();
             std::fs::remove_dir_all(&data_dir)?;

@@ -1,15 +1,17 @@
-//! Follows `docs/disaster.md`: runs the commands of all its code blocks, in their order.
+//! Follows `docs/disaster.md`: runs the commands of all its code blocks, once for the bucket and
+//! once for a file.
 //!
 //! The line before a block says where its commands run. Names, addresses and paths are replaced by
 //! those of the test, which also plays systemd's part.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use ferrod_harness::binaries;
 use ferrod_harness::stored_data::StoredData;
+use ferrod_harness::{binaries, clock};
 
-use super::Drill;
+use super::{Drill, bucket_url};
 
 /// By how much the page raises the revision.
 const BUMP: i64 = 1_000_000_000;
@@ -25,12 +27,41 @@ struct CodeBlock {
     commands: String,
 }
 
-/// Two of three members lose their data, and the page tells what to do.
+/// The heading of the steps for a file.
+const FROM_FILE: &str = "\n## From a backup file\n";
+
+/// The cluster loses its data twice, and the page tells what to do.
 pub(super) async fn follow(drill: &mut Drill, tools: &Path) -> Result<()> {
     let page = std::fs::read_to_string(binaries::workspace().join("docs/disaster.md"))?;
-    let blocks = code_blocks(&page)?;
-    let (settings, steps) = blocks.split_first().context("the page has no commands")?;
+    let (first, second) = page
+        .split_once(FROM_FILE)
+        .context("the page has no steps for a file")?;
+    let (first, second) = (code_blocks(first)?, code_blocks(second)?);
+    let ([settings, stop, list, restore, rest @ ..], [choose @ .., restore_file]) =
+        (&first[..], &second[..])
+    else {
+        bail!("the page has too few commands");
+    };
     ensure!(settings.is_for_all, "each machine needs the settings");
+    let from_bucket = [stop, list, restore].into_iter().chain(rest);
+    drill.wait_until_shipped(tools).await?;
+    lose_and_restore(drill, tools, settings, from_bucket.collect()).await?;
+    let from_file = choose.iter().chain([stop, restore_file]).chain(rest);
+    drill
+        .client(0)
+        .await?
+        .put("/after", "the first restore")
+        .await?;
+    lose_and_restore(drill, tools, settings, from_file.collect()).await
+}
+
+/// Two of three members lose their data.
+async fn lose_and_restore(
+    drill: &mut Drill,
+    tools: &Path,
+    settings: &CodeBlock,
+    steps: Vec<&CodeBlock>,
+) -> Result<()> {
     let before = StoredData::read(&drill.client(0).await?).await?;
     for member in [1, 2] {
         drill.cluster.kill(member)?;
@@ -77,6 +108,23 @@ async fn run(
 }
 
 impl Drill {
+    /// Waits until the bucket has all writes.
+    async fn wait_until_shipped(&self, tools: &Path) -> Result<()> {
+        let written = self.client(0).await?.put("/before", "the disaster").await?;
+        let end = format!(
+            "to revision {} at",
+            written.header.unwrap_or_default().revision
+        );
+        let list = format!("ferroctl backup list {}", bucket_url(&self.folder));
+        let shipped = async || {
+            self.shell(tools, &list)
+                .ok()
+                .filter(|windows| windows.contains(&end))
+        };
+        let windows = clock::poll(Duration::from_secs(300), shipped).await;
+        windows.map(drop).context("the bucket lacks the last write")
+    }
+
     /// The settings of the page with the names, addresses and paths of a machine in this test.
     fn adapt(&self, settings: &str, machine: usize) -> Result<String> {
         let own = format!("NAME=etcd-{machine} ADDRESS=127.0.0.{}\n", machine + 1);
@@ -91,6 +139,10 @@ impl Drill {
             ("//10.0.0.", "//127.0.0.".to_owned()),
             ("OWNER=ferrod\n", "OWNER=$(id -un)\n".to_owned()),
             ("=/var/lib/ferrod\n", format!("={data_dir}\n")),
+            (
+                "=s3://backups/ferrod\n",
+                format!("={}\n", bucket_url(&self.folder)),
+            ),
             ("=/var/backups/", format!("={folder}/backup/")),
             ("=/etc/ferrod/", format!("={folder}/")),
         ] {
