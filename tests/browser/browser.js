@@ -1,7 +1,7 @@
 // The dashboard in a real browser, as a person uses it.
 //
-// Arguments: the client URLs of all members of a fresh cluster, separated by commas; the number of keys in one level; and a folder for the
-// screenshots, if they are wanted. `CHROMIUM` may name the browser.
+// Arguments: the client URLs of all members of a fresh cluster with a continuous backup, separated by commas; the number of keys in one
+// level; and a folder for the screenshots, if they are wanted. `CHROMIUM` may name the browser.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -112,6 +112,27 @@ const tests = {
     await checkAccess(page, 'a dialog');
     await page.getByRole('button', { name: 'Cancel' }).click();
     assert.equal(await page.getByRole('dialog').count(), 0);
+  },
+
+  async 'the continuous backup is shown, and its error stays text'(browser) {
+    const page = await open(browser);
+    await view(page, '#cluster');
+    const card = page.getByRole('region', { name: 'Continuous backup' });
+    const { header } = await put('/shipped', '');
+    await card.getByText(new RegExp(` to ${Number(header.revision).toLocaleString('en')}$`)).waitFor();
+    await card.getByText('The backup is up to date.').waitFor();
+    const error = '<Error><Code>AccessDenied</Code></Error>';
+    await page.route('**/dashboard/members*', async (route) => {
+      const json = await (await route.fetch()).json();
+      for (const { report } of json.members) {
+        if (report) Object.assign(report.continuous_backup, { error, error_time: json.time, error_cause: 'denied' });
+      }
+      await route.fulfill({ json });
+    });
+    await card.getByText('The backup is failing (denied).').waitFor();
+    await card.getByText(error).waitFor();
+    await checkAccess(page, 'a failing backup');
+    await page.unrouteAll({ behavior: 'wait' });
   },
 
   async 'a key is found among many'(browser) {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { watch } from '../../crates/dashboard/page/api.js';
+import { continuousBackup } from '../../crates/dashboard/page/backup.js';
 import * as bytes from '../../crates/dashboard/page/bytes.js';
 import { Cluster } from '../../crates/dashboard/page/cluster.js';
 import { difference, hunks } from '../../crates/dashboard/page/difference.js';
@@ -150,6 +151,34 @@ test('the verdict names what is slow', () => {
   assert.match(judged({ replicate: { c: 90_000 } }), /^warning: The link from the leader to c /);
   assert.match(judged({ silent: ['c'] }), /^warning: .*c cannot be reached/);
   assert.match(judged({ leader: null }), /^problem: There is no leader/);
+});
+
+test('the continuous backup is that of the member that ships', () => {
+  const idle = { is_shipping: false, start_time: 0, end_time: 0, start_revision: 0, end_revision: 0, lag_seconds: 0, full_time: 0, gaps: 0 };
+  const shipping = { ...idle, is_shipping: true, start_time: 100, end_time: 900, start_revision: 7, end_revision: 1234, full_time: 410 };
+  const seen = (...backups) => {
+    const all = cluster();
+    backups.forEach((backup, at) => Object.assign(all.members[at].report, { continuous_backup: backup, term: 2 + at }));
+    return continuousBackup(all);
+  };
+  assert.equal(seen(), null);
+  assert.match(seen(idle, idle).text, /^No member that answers ships/);
+
+  const { level: found, facts } = seen(idle, shipping, null);
+  assert.equal(found, 'good');
+  assert.match(facts.Restorable, /^from \S+ \S+ until now$/);
+  const shown = ['Shipped by', 'Revisions', 'Lag', 'Full backup', 'Last error'].map((name) => facts[name]);
+  assert.deepEqual(shown, ['b', '7 to 1,234', 'none', '10 minutes ago', 'none']);
+  assert.equal(seen(shipping, idle, shipping).facts['Shipped by'], 'c');
+  assert.equal(seen({ ...idle, is_shipping: true }).facts.Restorable, 'nothing yet');
+
+  const late = seen({ ...shipping, lag_seconds: 90 });
+  assert.deepEqual([late.level, late.facts.Lag], ['warning', '90\u00a0s']);
+  assert.doesNotMatch(late.facts.Restorable, /now/);
+  const error = { ...shipping, error: 'access denied', error_time: 1000 };
+  const failing = seen({ ...error, error_cause: 'denied' });
+  assert.deepEqual([failing.level, failing.facts['Last error']], ['problem', '10 seconds ago: access denied']);
+  assert.deepEqual([seen(error).level, seen(error).facts['Last error']], ['good', '10 seconds ago, over now: access denied']);
 });
 
 test('latencies are merged over slots', () => {

@@ -1,6 +1,7 @@
 // The members of the cluster, and what an administrator does with them.
 
 import { call } from './api.js';
+import { continuousBackup } from './backup.js';
 import { append, ask, button, field, h } from './dom.js';
 import { count, counted, size, span } from './units.js';
 
@@ -104,7 +105,10 @@ export async function show({ main, cluster, live, may, signal, attempt, again })
       const left = at - cluster.time;
       return left < 0 ? 'has expired' : `expires in ${span(left)}${left < EXPIRES_SOON ? ' – renew it' : ''}`;
     },
-    'Last backup': ({ last_backup: at }) => (at ? `${span(cluster.time - at)} ago` : 'none by this member'),
+    'Last backup': ({ last_backup: at, continuous_backup: continuous }) => {
+      if (at) return `${span(cluster.time - at)} ago`;
+      return continuous ? 'see the continuous backup' : 'none by this member';
+    },
   };
   const program = (member) => {
     const seen = cluster.member(hex(member.ID));
@@ -116,6 +120,17 @@ export async function show({ main, cluster, live, may, signal, attempt, again })
   };
   const waiting = () => cluster.waiting.length > 0 && h('p', { class: 'verdict' }, `Off until the last etcd has left: ${cluster.waiting.join('; ')}.`);
   const row = (name, content) => h('div', {}, h('dt', {}, name), h('dd', {}, content));
+  const backup = () => continuousBackup(cluster);
+  const backupShape = () => backup() && [backup().level, Object.keys(backup().facts)];
+  const backupCard = (live) =>
+    backup() &&
+    h(
+      'section',
+      { class: 'card', 'aria-label': 'Continuous backup' },
+      h('h2', {}, 'Continuous backup'),
+      h('p', { class: `verdict ${backup().level}` }, live.text(() => backup().text)),
+      h('dl', { class: 'facts' }, Object.keys(backup().facts).map((name) => row(name, live.text(() => backup().facts[name])))),
+    );
   const card = (live, member) =>
     h(
       'section',
@@ -193,5 +208,6 @@ export async function show({ main, cluster, live, may, signal, attempt, again })
       () => members.length,
       (inside) => h('div', { class: 'members' }, members.map((member) => card(inside, member))),
     ),
+    live.part(backupShape, backupCard),
   );
 }

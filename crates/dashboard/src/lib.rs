@@ -41,8 +41,8 @@ macro_rules! files {
 /// All files, by their names below `/dashboard/`.
 const FILES: &[(&str, &[u8])] = files![
     "index.html" "style.css" "icon.svg"
-    "app.js" "api.js" "bytes.js" "chart.js" "cluster.js" "difference.js" "dom.js" "keys.js" "kubernetes.js" "latency.js" "leases.js"
-    "levels.js" "members.js" "units.js" "usage.js" "users.js" "value.js" "values.js" "verdict.js"
+    "app.js" "api.js" "backup.js" "bytes.js" "chart.js" "cluster.js" "difference.js" "dom.js" "keys.js" "kubernetes.js" "latency.js"
+    "leases.js" "levels.js" "members.js" "units.js" "usage.js" "users.js" "value.js" "values.js" "verdict.js"
 ];
 
 /// The response for a path below `/dashboard`. `None` if there is no such file.

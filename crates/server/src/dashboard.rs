@@ -3,6 +3,7 @@
 //! A browser reaches only the member that has served the page, so this member asks the others. As
 //! with `/metrics`, which has the same numbers, no login is needed.
 
+mod backup;
 mod report;
 
 use std::collections::BTreeMap;

@@ -11,6 +11,7 @@ use anyhow::{Context, Result, ensure};
 use ferrod_harness::binaries::{target_dir, workspace};
 use ferrod_harness::clock::poll;
 use ferrod_harness::pages;
+use ferrod_harness::s3::{Condition, S3Server, SECRET_KEY};
 use ferrod_harness::{Cluster, PATIENCE, Program, run_test};
 use serde_json::Value;
 
@@ -47,6 +48,7 @@ pub fn run(options: &Options) -> Result<()> {
         .with_context(|| format!("{}: run `cargo xtask install browser`", tools.display()))?;
     let server = Program::under_test(options.subject.as_deref())?;
     run_test(async |folder| {
+        let server = server.flag(format!("--backup-url=file://{}/bucket", folder.display()));
         let cluster = Cluster::start(server, folder, 3).await?;
         let urls = cluster
             .members()
@@ -79,6 +81,8 @@ pub fn members_report(binary: &Path) -> Result<()> {
         for member in cluster.members() {
             let reports = reports_of(&cluster.setup(member).endpoint()).await?;
             ensure!(reports.iter().all(Value::is_object), "{reports:?}");
+            let has_backup = |report: &Value| !report["continuous_backup"].is_null();
+            ensure!(!reports.iter().any(has_backup), "{reports:?}");
             let leaders: Vec<&Value> = reports.iter().map(|report| &report["leader"]).collect();
             ensure!(
                 leaders.windows(2).all(|pair| pair[0] == pair[1]),
@@ -102,6 +106,69 @@ pub fn members_report(binary: &Path) -> Result<()> {
         };
         poll(PATIENCE, dead).await.context("a dead member reports")
     })
+}
+
+/// Checks that every member shows the window, the lag and the last error of the one that ships.
+///
+/// # Errors
+/// If a member does not come to show them, or shows a secret.
+pub fn backup_report(binary: &Path) -> Result<()> {
+    run_test(async |folder| {
+        let bucket = S3Server::start(&folder.join("bucket"))?;
+        let mut program = Program::new(binary).flag(format!("--backup-url={}", bucket.url()));
+        for (name, value) in bucket.env() {
+            program = program.variable(name, value);
+        }
+        let cluster = Cluster::start(program, folder, 3).await?;
+        let first = cluster.put(0, "key", "1").await?;
+        let has_window = |backup: &Value, end: i64| {
+            let times = ["start_time", "end_time", "full_time"];
+            backup["end_revision"] == end
+                && (1..=end).any(|start| backup["start_revision"] == start)
+                && times.iter().all(|time| backup[time].as_i64() > Some(0))
+        };
+        let is_complete = |backup: &Value, end| {
+            has_window(backup, end)
+                && backup["lag_seconds"] == 0.0
+                && backup["error_cause"].is_null()
+        };
+        all_show(&cluster, |backup| is_complete(backup, first)).await?;
+
+        bucket.set(Condition::ReadOnly)?;
+        let second = cluster.put(0, "key", "2").await?;
+        all_show(&cluster, |backup| {
+            let error = backup["error"].as_str();
+            has_window(backup, first)
+                && backup["lag_seconds"].as_f64() > Some(0.0)
+                && backup["error_cause"] == "denied"
+                && backup["error_time"].as_i64() > Some(0)
+                && error.is_some_and(|error| !error.contains(SECRET_KEY))
+        })
+        .await?;
+
+        bucket.set(Condition::Healthy)?;
+        all_show(&cluster, |backup| {
+            is_complete(backup, second) && backup["error"].is_string()
+        })
+        .await
+    })
+}
+
+/// Waits until each member knows of exactly one that ships, whose report is as wanted.
+async fn all_show(cluster: &Cluster, is_wanted: impl Fn(&Value) -> bool) -> Result<()> {
+    for member in cluster.members() {
+        let mut shipping = Vec::new();
+        let shown = poll(PATIENCE, async || {
+            let reports = reports_of(&cluster.setup(member).endpoint()).await.ok()?;
+            let backups = reports.iter().map(|report| &report["continuous_backup"]);
+            let backups = backups.filter(|backup| backup["is_shipping"] == true);
+            shipping = backups.cloned().collect();
+            matches!(&shipping[..], [only] if is_wanted(only)).then_some(())
+        });
+        let shown = shown.await;
+        shown.with_context(|| format!("member {member} shows {shipping:?}"))?;
+    }
+    Ok(())
 }
 
 /// The reports of all members, as this one collects them.

@@ -8,6 +8,7 @@ use ferrod_node::MemberId;
 use serde::Serialize;
 use serde_json::Value;
 
+use super::backup::BackupReport;
 use ferrod_engine::Engine;
 
 /// What a member reports about itself. Members of different versions show each other, so the page
@@ -28,6 +29,7 @@ pub(super) struct MemberReport {
     certificate_expires: i64,
     /// Seconds since 1970, or 0.
     last_backup: i64,
+    continuous_backup: Option<BackupReport>,
     /// Time, id and term of each leader.
     leader_changes: Vec<(u64, String, u64)>,
     /// By the name of the series. Each slot consists of its number, the longest duration, and pairs
@@ -58,6 +60,7 @@ impl MemberReport {
             quota_bytes: engine.limits.quota_shown,
             certificate_expires: metrics.server.tls_certificate_expiry.get(),
             last_backup: metrics.backup.last_success_timestamp_seconds.get(),
+            continuous_backup: BackupReport::of(&metrics.archive),
             leader_changes: changes
                 .map(|change| {
                     let leader = MemberId(change.leader).to_string();

@@ -92,3 +92,8 @@ fn bad_http_requests_change_nothing() {
 fn members_report_to_the_dashboard() {
     dashboard::members_report(FERROD.as_ref()).unwrap();
 }
+
+#[test]
+fn every_dashboard_shows_the_continuous_backup() {
+    dashboard::backup_report(FERROD.as_ref()).unwrap();
+}

@@ -1,0 +1,47 @@
+// Says what the continuous backup can restore. Only the member that ships the log knows that, so its report counts.
+
+import { count, duration, moment, span } from './units.js';
+
+/** A lag of more seconds is not normal. */
+const LONG_LAG = 10;
+
+function restorable(backup) {
+  if (!backup.end_revision) return { Restorable: 'nothing yet', Revisions: '–' };
+  // Nothing is uploaded while nothing changes, so the newest file can be old and still have everything.
+  const end = backup.lag_seconds ? moment(backup.end_time) : 'now';
+  return {
+    Restorable: `from ${moment(backup.start_time)} until ${end}`,
+    Revisions: `${count(backup.start_revision)} to ${count(backup.end_revision)}`,
+  };
+}
+
+function judge(backup) {
+  if (backup.error_cause) return ['problem', `The backup is failing (${backup.error_cause}).`];
+  if (!backup.end_revision) return ['warning', 'The current window begins when its first full backup is complete.'];
+  if (backup.lag_seconds > LONG_LAG) return ['warning', `The writes of the last ${span(backup.lag_seconds)} are not in the bucket.`];
+  return ['good', 'The backup is up to date.'];
+}
+
+/** Returns a level (`good`, `warning` or `problem`), a sentence, and facts by name; `null` if no member has `--backup-url`. */
+export function continuousBackup(cluster) {
+  const enabled = cluster.members.filter(({ report }) => report?.continuous_backup);
+  if (!enabled.length) return null;
+  // A former leader may not know yet that it was replaced.
+  const [shipper] = enabled.filter(({ report }) => report.continuous_backup.is_shipping).sort((a, b) => b.report.term - a.report.term);
+  if (!shipper) {
+    const text = 'No member that answers ships the log. That needs a leader, and --backup-url on all members.';
+    return { level: 'problem', text, facts: {} };
+  }
+  const backup = shipper.report.continuous_backup;
+  const ago = (time) => `${span(cluster.time - time)} ago`;
+  const [level, text] = judge(backup);
+  const facts = {
+    'Shipped by': cluster.name(shipper.id),
+    ...restorable(backup),
+    Lag: backup.lag_seconds ? duration(backup.lag_seconds * 1e6) : 'none',
+    'Full backup': backup.full_time ? ago(backup.full_time) : 'none',
+    Gaps: backup.gaps ? `${count(backup.gaps)} since this member started` : 'none',
+    'Last error': backup.error ? `${ago(backup.error_time)}${backup.error_cause ? '' : ', over now'}: ${backup.error}` : 'none',
+  };
+  return { level, text, facts };
+}
