@@ -20,6 +20,9 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
     if needs_etcd {
         install::ensure(root, Tool::Etcd)?;
     }
+    if args.iter().any(|a| a.ends_with("seaweedfs")) {
+        install::ensure(root, Tool::Seaweedfs)?;
+    }
     let programs = shell::target(root).join("release");
     let given = |variable, program| {
         let path = std::env::var_os(variable);

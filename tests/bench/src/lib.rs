@@ -5,6 +5,7 @@
 //! disk, and reports everything as a ratio to etcd. Start reading in `scenario.rs`; `link.rs`
 //! explains why the benchmark has a client of its own.
 
+pub mod backup;
 mod json;
 pub mod kubernetes;
 mod link;

@@ -22,12 +22,15 @@ struct Command {
 enum Suite {
     /// The traffic of a large Kubernetes cluster
     Kubernetes(ferrod_bench::kubernetes::Options),
+    /// What the continuous backup loses and costs, and how fast it is replayed
+    Backup(ferrod_bench::backup::Options),
 }
 
 fn main() -> ExitCode {
     let command = Command::parse();
     let ended = match &command.suite {
         Some(Suite::Kubernetes(options)) => ferrod_bench::kubernetes::run(options),
+        Some(Suite::Backup(options)) => ferrod_bench::backup::run(options),
         None => ferrod_bench::run(&command.options),
     };
     match ended {

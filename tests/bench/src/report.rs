@@ -138,11 +138,11 @@ impl Report {
     }
 }
 
-fn text(value: Option<impl std::fmt::Display>) -> String {
+pub(crate) fn text(value: Option<impl std::fmt::Display>) -> String {
     value.map_or_else(String::new, |v| v.to_string())
 }
 
-fn show(value: Option<f64>) -> String {
+pub(crate) fn show(value: Option<f64>) -> String {
     match value {
         None => String::new(),
         Some(v) if v >= 100.0 => format!("{v:.0}"),

@@ -58,10 +58,15 @@ pub(crate) struct Target {
 impl Target {
     /// Starts as many members as `size` says of `binary` on fresh data directories in `folder`.
     pub(crate) async fn start(binary: &Path, folder: &Path, size: Size) -> Result<Self> {
+        Self::of_program(Program::new(binary).flag(QUOTA), folder, size).await
+    }
+
+    /// The same for a program with flags of its own.
+    pub(crate) async fn of_program(program: Program, folder: &Path, size: Size) -> Result<Self> {
         if folder.exists() {
             std::fs::remove_dir_all(folder).context("remove the last run")?;
         }
-        let program = Program::new(binary).flag(QUOTA);
+        let binary = program.path().to_owned();
         let mut cluster = Cluster::new(program, folder, size.members)?;
         let tls = match size.members {
             1 => Some(serve_tls(&mut cluster, folder)?),
@@ -71,7 +76,7 @@ impl Target {
         Ok(Self {
             size,
             cluster,
-            binary: binary.to_owned(),
+            binary,
             folder: folder.to_owned(),
             tls,
         })

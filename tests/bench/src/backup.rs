@@ -1,0 +1,188 @@
+//! `bench backup`: what the continuous backup loses, what it costs, and how fast it is replayed.
+//!
+//! Each row has a file of its own. `docs/benchmarks.md` describes the method.
+
+mod bucket;
+mod fresh_puts;
+mod loss;
+mod memory;
+mod replay;
+mod writes;
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, ensure};
+use clap::ValueEnum;
+use ferrod_harness::{Program, binaries};
+use tokio::task::LocalSet;
+
+use crate::measure::{Demand, Measure};
+use crate::report::{show, text};
+use crate::target::{QUOTA, Size, Target};
+use bucket::{BackupBucket, BucketService};
+
+/// Options of the benchmark of the continuous backup.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Options {
+    /// The server to measure; ferrod if not given
+    #[arg(long)]
+    subject: Option<PathBuf>,
+    /// The server whose writes a replay is compared with; etcd if not given, and `none` for no
+    /// comparison
+    #[arg(long)]
+    peer: Option<PathBuf>,
+    /// What to measure
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_value = "loss,writes,replay,memory"
+    )]
+    only: Vec<BackupRow>,
+    /// Where the backup goes. An S3 server shares the processors with the members
+    #[arg(long, default_value = "file")]
+    bucket: BucketService,
+    /// Encrypts the backup
+    #[arg(long)]
+    encrypted: bool,
+    /// Members of the cluster in `loss` and `writes`
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..))]
+    members: u8,
+    /// How often all members are killed
+    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
+    trials: u32,
+    /// How often the writes are measured with the backup, and without
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
+    rounds: u32,
+    /// Length of a window of `writes` in seconds
+    #[arg(long, default_value_t = 3.0)]
+    seconds: f64,
+    /// Factor on the puts of `replay`, and on the data, the buffer and the load of `memory`
+    #[arg(long, default_value_t = 1.0)]
+    scale: f64,
+    /// Folder for the data directories and the bucket, on the disk to measure
+    #[arg(long)]
+    dir: Option<PathBuf>,
+}
+
+/// A measurement.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum BackupRow {
+    /// Acknowledged writes that are lost with all members
+    Loss,
+    /// Rate and latency of puts, with the backup against without
+    Writes,
+    /// Replay of the log, against the rate at which the peer takes the same puts
+    Replay,
+    /// Memory of a member, with the backup against without
+    Memory,
+}
+
+/// What all rows need.
+struct BackupBench<'o> {
+    options: &'o Options,
+    subject: PathBuf,
+    folder: PathBuf,
+}
+
+/// A line of the table.
+struct Compared {
+    ours: Measure,
+    /// The same without the backup, or on the peer.
+    theirs: Option<f64>,
+    demand: Option<Demand>,
+}
+
+impl Compared {
+    fn new(ours: Measure, theirs: impl Into<Option<f64>>) -> Compared {
+        Compared {
+            ours,
+            theirs: theirs.into(),
+            demand: None,
+        }
+    }
+
+    fn demand(mut self, demand: Demand) -> Compared {
+        self.demand = Some(demand);
+        self
+    }
+
+    fn print(&self, work: &str) {
+        let Measure { name, unit, value } = self.ours;
+        let ratio = self.theirs.map(|theirs| value / theirs);
+        let verdict = self.demand.and_then(|d| d.judge(Some(value), ratio));
+        let [ours, theirs, ratio] = [Some(value), self.theirs, ratio].map(show);
+        let (demand, verdict) = (text(self.demand), text(verdict));
+        println!(
+            "| {work} | {name}, {unit} | {ours} | {theirs} | {ratio} | {demand} | {verdict} |"
+        );
+    }
+}
+
+impl BackupBench<'_> {
+    /// The subject without a backup.
+    fn plain(&self) -> Program {
+        Program::new(&self.subject).flag(QUOTA)
+    }
+
+    /// An empty bucket.
+    fn bucket(&self, service: BucketService) -> Result<BackupBucket> {
+        BackupBucket::start(service, &self.folder.join("bucket"), self.options.encrypted)
+    }
+
+    /// A new cluster.
+    async fn start(&self, program: Program, members: u8) -> Result<Target> {
+        let size = Size {
+            seconds: self.options.seconds,
+            scale: self.options.scale,
+            members: members.into(),
+            repeats: self.options.trials,
+        };
+        Target::of_program(program, &self.folder.join("members"), size).await
+    }
+
+    async fn measure(&self, row: BackupRow) -> Result<Vec<Compared>> {
+        match row {
+            BackupRow::Loss => loss::run(self).await,
+            BackupRow::Writes => writes::run(self).await,
+            BackupRow::Replay => replay::run(self).await,
+            BackupRow::Memory => memory::run(self).await,
+        }
+    }
+}
+
+/// Runs the benchmark and prints its table.
+///
+/// # Errors
+/// When a server does not start, or a measurement fails on it.
+pub fn run(options: &Options) -> Result<()> {
+    let subject = crate::binary(options.subject.as_deref(), binaries::ferrod)?;
+    let dir = options.dir.clone();
+    let dir = dir.unwrap_or_else(|| binaries::target_dir().join("bench"));
+    let bench = BackupBench {
+        options,
+        subject: subject.context("this benchmark needs a subject")?,
+        folder: std::path::absolute(dir.join("backup"))?,
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    let mut failed = Vec::new();
+    println!("| Work | Measure | With the backup | Compared with | Ratio | Must (aim) | Verdict |");
+    println!("|---|---|---:|---:|---:|---|---|");
+    for row in &options.only {
+        let work = row.to_possible_value().expect("no row is hidden");
+        match LocalSet::new().block_on(&runtime, bench.measure(*row)) {
+            Ok(lines) => lines.iter().for_each(|line| line.print(work.get_name())),
+            Err(error) => failed.push(format!("{}: {error:#}", work.get_name())),
+        }
+    }
+    ensure!(failed.is_empty(), "{}", failed.join("\n"));
+    Ok(())
+}
+
+/// The smallest of the values that at least this share of them does not exceed.
+fn quantile(values: impl IntoIterator<Item = f64>, share: f64) -> f64 {
+    let mut values: Vec<f64> = values.into_iter().collect();
+    values.sort_by(f64::total_cmp);
+    values[(values.len() as f64 * share).ceil() as usize - 1]
+}
