@@ -7,7 +7,7 @@ use std::path::PathBuf;
 /// Where a backup is, and how to reach and open it.
 #[derive(Clone)]
 #[non_exhaustive]
-pub struct Access {
+pub struct BucketAccess {
     /// `s3://bucket/prefix`, `gs://bucket/prefix`, `az://container/prefix` or `file:///directory`.
     pub url: String,
     /// The URL of the service, if it is not the provider's own.
@@ -22,14 +22,14 @@ pub struct Access {
     pub variables: BTreeMap<String, String>,
 }
 
-impl Access {
+impl BucketAccess {
     /// Access to a URL, with the environment of this process.
     #[must_use]
-    pub fn new(url: impl Into<String>) -> Access {
+    pub fn new(url: impl Into<String>) -> BucketAccess {
         let variables = std::env::vars_os().filter_map(|(name, value)| {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         });
-        Access {
+        BucketAccess {
             url: url.into(),
             endpoint: None,
             ca_file: None,
@@ -41,8 +41,8 @@ impl Access {
 }
 
 /// Shows no field, because the variables have secrets, and the URLs may.
-impl fmt::Debug for Access {
+impl fmt::Debug for BucketAccess {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Access").finish_non_exhaustive()
+        f.debug_struct("BucketAccess").finish_non_exhaustive()
     }
 }

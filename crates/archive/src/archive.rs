@@ -9,13 +9,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use object_store::ObjectMeta;
 
-use crate::access::Access;
+use crate::access::BucketAccess;
 use crate::bucket::{Bucket, Pending, Upload};
 use crate::catalog::Catalog;
 use crate::envelope::{self, Sealer};
 use crate::error::Error;
-use crate::keys::Keys;
-use crate::log_file::{self, Record};
+use crate::keys::BackupKeys;
+use crate::log_file::{self, LogRecord};
 use crate::names::{self, File, FileKind, Generation, Moment};
 
 /// The backups under one URL. Clones share the connections.
@@ -26,7 +26,7 @@ use crate::names::{self, File, FileKind, Generation, Moment};
 #[derive(Clone)]
 pub struct Archive {
     bucket: Bucket,
-    keys: Option<Arc<Keys>>,
+    keys: Option<Arc<BackupKeys>>,
 }
 
 impl Archive {
@@ -34,17 +34,21 @@ impl Archive {
     ///
     /// # Errors
     /// [`Error::Settings`].
-    pub fn open(access: &Access) -> Result<Archive, Error> {
+    pub fn open(access: &BucketAccess) -> Result<Archive, Error> {
         Archive::new(access, false)
     }
 
     /// As [`Archive::open`], and creates the directory of a `file://` URL.
-    pub fn create(access: &Access) -> Result<Archive, Error> {
+    pub fn create(access: &BucketAccess) -> Result<Archive, Error> {
         Archive::new(access, true)
     }
 
-    fn new(access: &Access, creates: bool) -> Result<Archive, Error> {
-        let keys = access.key_file.as_deref().map(Keys::read).transpose()?;
+    fn new(access: &BucketAccess, creates: bool) -> Result<Archive, Error> {
+        let keys = access
+            .key_file
+            .as_deref()
+            .map(BackupKeys::read)
+            .transpose()?;
         Ok(Archive {
             keys: keys.map(Arc::new),
             bucket: Bucket::open(access, creates)?,
@@ -110,6 +114,11 @@ impl Archive {
         })
     }
 
+    /// Whether a file is still there.
+    pub fn has(&self, file: File) -> Result<bool, Error> {
+        self.bucket.has(&file.name())
+    }
+
     /// The full backups of a generation, in order.
     pub fn full_backups(&self, generation: Generation) -> Result<Vec<File>, Error> {
         self.files(&format!("{generation}/full"), None)
@@ -144,7 +153,7 @@ impl Archive {
     ///
     /// # Panics
     /// If there is none, or the state after the last one is not known.
-    pub fn write_log(&self, generation: Generation, records: &[Record]) -> Result<File, Error> {
+    pub fn write_log(&self, generation: Generation, records: &[LogRecord]) -> Result<File, Error> {
         let (first, last) = (records[0].index, &records[records.len() - 1]);
         assert_eq!(
             last.index - first + 1,
@@ -293,13 +302,13 @@ impl FullReader {
 /// A log file that is being downloaded.
 pub struct FetchedLog {
     file: File,
-    keys: Option<Arc<Keys>>,
+    keys: Option<Arc<BackupKeys>>,
     bytes: Pending<Bytes>,
 }
 
 impl FetchedLog {
     /// Waits for the file, and verifies it.
-    pub fn records(self) -> Result<Vec<Record>, Error> {
+    pub fn records(self) -> Result<Vec<LogRecord>, Error> {
         let bytes = Cursor::new(self.bytes.wait()?);
         let content = envelope::open(&self.file.name(), self.keys.as_deref(), bytes)?;
         log_file::decode(&self.file, content)

@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 pub(crate) use upload::Upload;
 
-use crate::access::Access;
+use crate::access::BucketAccess;
 use crate::error::{Cause, Error};
 use crate::provider;
 use crate::secrets::Secrets;
@@ -44,7 +44,7 @@ impl<T> Pending<T> {
 }
 
 impl Bucket {
-    pub(crate) fn open(access: &Access, creates: bool) -> Result<Bucket, Error> {
+    pub(crate) fn open(access: &BucketAccess, creates: bool) -> Result<Bucket, Error> {
         let secrets = Secrets::of(&access.variables);
         let store = provider::connect(access, creates)
             .map_err(|error| Error::Settings(secrets.remove_from(&error.to_string())))?;
@@ -82,6 +82,17 @@ impl Bucket {
         self.start("read", name, async move {
             store.get(&path).await?.bytes().await
         })
+    }
+
+    pub(crate) fn has(&self, name: &str) -> Result<bool, Error> {
+        let (store, path) = (self.store.clone(), Path::from(name));
+        let head = async move {
+            match store.head(&path).await {
+                Err(object_store::Error::NotFound { .. }) => Ok(false),
+                found => found.map(|_| true),
+            }
+        };
+        self.start("look for", name, head).wait()
     }
 
     /// The objects in a folder and below it whose names sort after `after`, in any order.

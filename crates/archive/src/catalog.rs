@@ -7,19 +7,19 @@ use crate::names::{File, Generation, Moment};
 pub struct Catalog {
     /// By generation, the newest last, and in each by their ends.
     pub(crate) files: Vec<File>,
-    windows: Vec<Window>,
+    windows: Vec<BackupWindow>,
 }
 
 /// Files that restore every moment from the first of their full backups to the end of their log.
 #[derive(Debug, Clone)]
-pub struct Window {
+pub struct BackupWindow {
     /// At least one, in order.
     pub(crate) full: Vec<File>,
     /// An unbroken log from the first full backup on, in order. Files may overlap.
     pub(crate) logs: Vec<File>,
 }
 
-impl Window {
+impl BackupWindow {
     /// The generation of the files.
     #[must_use]
     pub fn generation(&self) -> Generation {
@@ -72,7 +72,7 @@ impl Catalog {
 
     /// The windows, the oldest first.
     #[must_use]
-    pub fn windows(&self) -> &[Window] {
+    pub fn windows(&self) -> &[BackupWindow] {
         &self.windows
     }
 
@@ -108,11 +108,11 @@ impl Catalog {
 }
 
 /// The windows of one generation.
-fn windows(files: &[File]) -> Vec<Window> {
+fn windows(files: &[File]) -> Vec<BackupWindow> {
     let (full, mut logs): (Vec<File>, Vec<File>) = files.iter().partition(|file| file.is_full());
     logs.sort_by_key(|file| (file.follows(), std::cmp::Reverse(file.end.index)));
     let mut logs = logs.into_iter().peekable();
-    let mut windows: Vec<Window> = Vec::new();
+    let mut windows: Vec<BackupWindow> = Vec::new();
     for full in full {
         match windows.last_mut() {
             Some(window) if full.end.index <= window.last().index => window.full.push(full),
@@ -125,7 +125,7 @@ fn windows(files: &[File]) -> Vec<Window> {
                         chain.push(log);
                     }
                 }
-                windows.push(Window {
+                windows.push(BackupWindow {
                     full: vec![full],
                     logs: chain,
                 });

@@ -15,7 +15,7 @@ use age::stream::StreamWriter;
 use age::{DecryptError, Decryptor, Encryptor};
 
 use crate::error::Error;
-use crate::keys::Keys;
+use crate::keys::BackupKeys;
 
 const MAGIC: &[u8; 13] = b"ferrod backup";
 const FORMAT: u8 = 1;
@@ -33,7 +33,7 @@ enum Sink<W> {
 }
 
 impl<W: Write> Sealer<W> {
-    pub(crate) fn begin(name: &str, keys: Option<&Keys>, out: W) -> io::Result<Sealer<W>> {
+    pub(crate) fn begin(name: &str, keys: Option<&BackupKeys>, out: W) -> io::Result<Sealer<W>> {
         let sink = match keys {
             None => Sink::Plain(out),
             Some(keys) => {
@@ -77,7 +77,7 @@ impl<W: Write> Write for Sink<W> {
 /// Returns the content of a file. It is verified only once it has been read to its end.
 pub(crate) fn open(
     name: &str,
-    keys: Option<&Keys>,
+    keys: Option<&BackupKeys>,
     file: impl Read + 'static,
 ) -> Result<Box<dyn Read>, Error> {
     let unreadable = |error| Error::of_reading(name, error);
@@ -92,7 +92,7 @@ pub(crate) fn open(
         None if first.starts_with(AGE_MAGIC) => {
             return Err(wrong_key("is encrypted: give --backup-key-file"));
         }
-        // Whoever can write to the bucket could have made it.
+        // It needs no key to make such a file.
         Some(_) if first.starts_with(ZSTD_MAGIC) => {
             return Err(wrong_key(
                 "is not encrypted, so it cannot be authenticated: leave out --backup-key-file only if the cluster had none",

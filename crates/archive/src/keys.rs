@@ -23,7 +23,7 @@ const HEX_CHARS_MIN: usize = 64;
 const DISTINCT_CHARS_MIN: usize = 10;
 
 /// The keys of a key file.
-pub(crate) struct Keys {
+pub(crate) struct BackupKeys {
     /// The first key.
     pub(crate) writing: Recipient,
     pub(crate) reading: Vec<OneOfSeveral>,
@@ -41,8 +41,8 @@ impl age::Identity for OneOfSeveral {
     }
 }
 
-impl Keys {
-    pub(crate) fn read(path: &Path) -> Result<Keys, Error> {
+impl BackupKeys {
+    pub(crate) fn read(path: &Path) -> Result<BackupKeys, Error> {
         let unusable = |reason| Error::Settings(format!("--backup-key-file {path:?}: {reason}"));
         let bytes = std::fs::read(path).map_err(|error| unusable(error.to_string()))?;
         let text = String::from_utf8_lossy(&bytes);
@@ -54,7 +54,7 @@ impl Keys {
             identity.set_max_work_factor(WORK_FACTOR_MAX);
             OneOfSeveral(identity)
         };
-        Ok(Keys {
+        Ok(BackupKeys {
             writing,
             reading: keys.iter().map(identity).collect(),
         })

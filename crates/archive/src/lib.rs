@@ -1,24 +1,24 @@
 //! The files of a continuous backup in object storage: full backups, and the log between them.
 //!
 //! An [`Archive`] writes and reads the files under one URL. Their names alone give a [`Catalog`],
-//! which knows the [`Window`]s that can be restored and the [`Plan`] for one moment. A [`Retention`]
+//! which knows the [`BackupWindow`]s that can be restored and the [`RestorePlan`] for one moment. A [`Retention`]
 //! says which files are kept. All functions block; requests run on a thread of the archive.
 //!
 //! `names.rs`, `envelope.rs` and `log_file.rs` describe the format.
 //!
 //! ```
-//! use ferrod_archive::{Access, Archive, Generation, Record, RecordKind, State};
+//! use ferrod_archive::{BucketAccess, Archive, Generation, LogRecord, RecordKind, RecordedState};
 //!
 //! let dir = tempfile::tempdir()?;
-//! let archive = Archive::create(&Access::new(format!("file://{}", dir.path().display())))?;
-//! let record = Record {
+//! let archive = Archive::create(&BucketAccess::new(format!("file://{}", dir.path().display())))?;
+//! let record = LogRecord {
 //!     index: 7,
 //!     term: 2,
 //!     time: "2026-12-28T14:05:00Z".parse()?,
 //!     level: 4,
 //!     kind: RecordKind::Normal,
 //!     payload: "request".into(),
-//!     after: Some(State { revision: 5, hash: 1 }),
+//!     after: Some(RecordedState { revision: 5, hash: 1 }),
 //! };
 //! let generation = Generation { cluster: 0xc1, number: 1, nonce: 9 };
 //! let file = archive.write_log(generation, &[record.clone()])?;
@@ -45,12 +45,12 @@ mod secrets;
 mod tests;
 mod time;
 
-pub use access::Access;
+pub use access::BucketAccess;
 pub use archive::{Archive, FetchedLog, FullReader, FullWriter};
-pub use catalog::{Catalog, Window};
+pub use catalog::{BackupWindow, Catalog};
 pub use error::{Cause, Error};
-pub use log_file::{Record, RecordKind, State};
+pub use log_file::{LogRecord, RecordKind, RecordedState};
 pub use names::{File, FileKind, Generation, Moment};
-pub use plan::{Plan, Target};
+pub use plan::{RestorePlan, Target};
 pub use retention::Retention;
 pub use time::parse_time;

@@ -20,7 +20,7 @@ const CONTENT_BYTES_MAX: u64 = 1 << 30;
 
 /// An entry of the log, as a member has applied it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Record {
+pub struct LogRecord {
     /// Its position in the log.
     pub index: u64,
     /// The term of the leader that made it.
@@ -34,7 +34,7 @@ pub struct Record {
     /// The bytes of the entry.
     pub payload: Bytes,
     /// Not known for an entry that was applied before the member started.
-    pub after: Option<State>,
+    pub after: Option<RecordedState>,
 }
 
 /// What an entry does.
@@ -48,14 +48,14 @@ pub enum RecordKind {
 
 /// Identifies the state after an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct State {
+pub struct RecordedState {
     /// Its revision, at least 1.
     pub revision: i64,
     /// Its hash.
     pub hash: u64,
 }
 
-pub(crate) fn encode(records: &[Record], out: impl Write) -> io::Result<()> {
+pub(crate) fn encode(records: &[LogRecord], out: impl Write) -> io::Result<()> {
     let mut out = BufWriter::with_capacity(128 << 10, out);
     for record in records {
         let (revision, hash) = record
@@ -77,15 +77,15 @@ pub(crate) fn encode(records: &[Record], out: impl Write) -> io::Result<()> {
 }
 
 /// Returns records only if the whole file is sound.
-pub(crate) fn decode(file: &File, content: impl Read) -> Result<Vec<Record>, Error> {
+pub(crate) fn decode(file: &File, content: impl Read) -> Result<Vec<LogRecord>, Error> {
     let name = file.name();
     let mut bytes = Vec::new();
     let read = content.take(CONTENT_BYTES_MAX).read_to_end(&mut bytes);
     read.map_err(|error| Error::of_reading(&name, error))?;
     let mut rest = Bytes::from(bytes);
     let indexes = file.follows() + 1..=file.end.index;
-    let records: Option<Vec<Record>> = indexes.map(|index| record(index, &mut rest)).collect();
-    let ends_as_named = |last: &Record| {
+    let records: Option<Vec<LogRecord>> = indexes.map(|index| record(index, &mut rest)).collect();
+    let ends_as_named = |last: &LogRecord| {
         last.after
             .is_some_and(|state| state.revision == file.end.revision)
     };
@@ -94,7 +94,7 @@ pub(crate) fn decode(file: &File, content: impl Read) -> Result<Vec<Record>, Err
         .ok_or_else(|| Error::file(&name, "does not have the entries that its name says"))
 }
 
-fn record(index: u64, rest: &mut Bytes) -> Option<Record> {
+fn record(index: u64, rest: &mut Bytes) -> Option<LogRecord> {
     let mut header = rest.get(..HEADER_BYTES)?;
     let (term, time) = (header.get_u64_le(), header.get_i64_le());
     let (revision, hash) = (header.get_i64_le(), header.get_u64_le());
@@ -104,7 +104,7 @@ fn record(index: u64, rest: &mut Bytes) -> Option<Record> {
         header.get_u32_le() as usize,
     );
     rest.advance(HEADER_BYTES);
-    Some(Record {
+    Some(LogRecord {
         index,
         term,
         time: Timestamp::from_millisecond(time).ok()?,
@@ -115,6 +115,6 @@ fn record(index: u64, rest: &mut Bytes) -> Option<Record> {
             _ => return None,
         },
         payload: (length <= rest.len()).then(|| rest.split_to(length))?,
-        after: (revision != 0).then_some(State { revision, hash }),
+        after: (revision != 0).then_some(RecordedState { revision, hash }),
     })
 }

@@ -4,7 +4,7 @@ use std::fmt::{self, Write as _};
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::catalog::{Catalog, Window};
+use crate::catalog::{BackupWindow, Catalog};
 use crate::error::Error;
 use crate::names::{File, Generation, Moment};
 
@@ -37,7 +37,7 @@ impl fmt::Display for Target {
 /// The files that restore a moment.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
-pub struct Plan {
+pub struct RestorePlan {
     /// The moment.
     pub target: Target,
     /// The full backups to begin with, the best first. There is at least one.
@@ -46,6 +46,8 @@ pub struct Plan {
     pub logs: Vec<File>,
     /// The end of the window before, which needs none of these files.
     pub earlier: Option<(Generation, Moment)>,
+    /// The highest end of all windows before.
+    pub highest_earlier: Option<(Generation, Moment)>,
 }
 
 impl Catalog {
@@ -53,7 +55,7 @@ impl Catalog {
     ///
     /// # Errors
     /// [`Error::Moment`], which says what can be restored instead.
-    pub fn plan(&self, target: Target) -> Result<Plan, Error> {
+    pub fn plan(&self, target: Target) -> Result<RestorePlan, Error> {
         let windows = self.windows();
         let found = match target {
             Target::Newest => Some(self.newest()?),
@@ -89,13 +91,15 @@ impl Catalog {
             .take_while(|file| is_before(file))
             .count()
             + 1;
-        Ok(Plan {
+        let ends = windows[..position]
+            .iter()
+            .map(|window| (window.generation(), window.last()));
+        Ok(RestorePlan {
             target,
             bases: window.full[..bases].iter().rev().copied().collect(),
             logs: window.logs.iter().take(logs).copied().collect(),
-            earlier: windows[..position]
-                .last()
-                .map(|window| (window.generation(), window.last())),
+            earlier: ends.clone().next_back(),
+            highest_earlier: ends.max_by_key(|(_, end)| end.revision),
         })
     }
 
@@ -127,7 +131,7 @@ impl Catalog {
                 last.end, last.generation
             )));
         }
-        let went_on = |other: &&Window| {
+        let went_on = |other: &&BackupWindow| {
             other.generation() != last.generation && is_well_after(other.last().time, good.time)
         };
         match self.windows().iter().find(went_on) {
@@ -159,7 +163,7 @@ impl Catalog {
 }
 
 /// Refuses a time that the log passes more than once.
-fn refuse_ambiguous(window: &Window, time: Timestamp) -> Result<(), Error> {
+fn refuse_ambiguous(window: &BackupWindow, time: Timestamp) -> Result<(), Error> {
     let logs = window.logs.iter().map(|file| file.end);
     let mut later = logs.skip_while(|end| end.time <= time);
     let Some(first) = later.next() else {

@@ -19,7 +19,7 @@ use object_store::prefix::PrefixStore;
 use object_store::{BackoffConfig, Certificate, ClientOptions, ObjectStore, RetryConfig};
 use url::Url;
 
-use crate::access::Access;
+use crate::access::BucketAccess;
 use crate::error::Error;
 
 const FORMS: &str =
@@ -29,7 +29,7 @@ const FORMS: &str =
 const GCLOUD_CREDENTIALS: &str = ".config/gcloud/application_default_credentials.json";
 
 /// The client for the files below the URL. If `creates`, a missing directory is no error.
-pub(crate) fn connect(access: &Access, creates: bool) -> Result<Arc<dyn ObjectStore>, Error> {
+pub(crate) fn connect(access: &BucketAccess, creates: bool) -> Result<Arc<dyn ObjectStore>, Error> {
     let url = plain_url(&access.url).ok_or_else(|| {
         refuse(format!(
             "the URL of a backup must be {FORMS}, without user or query"
@@ -72,7 +72,7 @@ fn directory(url: &Url, text: &str, creates: bool) -> Result<Arc<dyn ObjectStore
     Ok(Arc::new(PrefixStore::new(store, prefix)))
 }
 
-fn s3(access: &Access, bucket: &str) -> Result<Box<dyn ObjectStore>, Error> {
+fn s3(access: &BucketAccess, bucket: &str) -> Result<Box<dyn ObjectStore>, Error> {
     use AmazonS3ConfigKey as Key;
     let mut builder = AmazonS3Builder::new().with_client_options(client_options(access)?);
     for (key, value) in settings(access, "AWS_")? {
@@ -94,7 +94,7 @@ fn s3(access: &Access, bucket: &str) -> Result<Box<dyn ObjectStore>, Error> {
     Ok(Box::new(builder.build().map_err(refuse)?))
 }
 
-fn google(access: &Access, bucket: &str) -> Result<Box<dyn ObjectStore>, Error> {
+fn google(access: &BucketAccess, bucket: &str) -> Result<Box<dyn ObjectStore>, Error> {
     use GoogleConfigKey as Key;
     let mut builder = GoogleCloudStorageBuilder::new().with_client_options(client_options(access)?);
     let home = access.variables.get("HOME").map(std::path::Path::new);
@@ -122,7 +122,7 @@ fn google(access: &Access, bucket: &str) -> Result<Box<dyn ObjectStore>, Error> 
     Ok(Box::new(builder.build().map_err(refuse)?))
 }
 
-fn azure(access: &Access, container: &str) -> Result<Box<dyn ObjectStore>, Error> {
+fn azure(access: &BucketAccess, container: &str) -> Result<Box<dyn ObjectStore>, Error> {
     use AzureConfigKey as Key;
     let mut builder = MicrosoftAzureBuilder::new().with_client_options(client_options(access)?);
     for (key, value) in settings(access, "AZURE_")? {
@@ -153,7 +153,7 @@ fn azure(access: &Access, container: &str) -> Result<Box<dyn ObjectStore>, Error
     Ok(Box::new(builder.build().map_err(refuse)?))
 }
 
-fn require(has_credentials: bool, access: &Access, variables: &str) -> Result<(), Error> {
+fn require(has_credentials: bool, access: &BucketAccess, variables: &str) -> Result<(), Error> {
     if has_credentials || access.machine_credentials {
         return Ok(());
     }
@@ -163,7 +163,10 @@ fn require(has_credentials: bool, access: &Access, variables: &str) -> Result<()
 }
 
 /// The variables that a provider knows. Secrets that were read from files often end in a line feed.
-fn settings<'a, K: FromStr>(access: &'a Access, prefix: &str) -> Result<Vec<(K, &'a str)>, Error> {
+fn settings<'a, K: FromStr>(
+    access: &'a BucketAccess,
+    prefix: &str,
+) -> Result<Vec<(K, &'a str)>, Error> {
     let mut known = Vec::new();
     for (name, value) in &access.variables {
         let value = value.trim();
@@ -193,7 +196,7 @@ fn is_endpoint(variable: &str) -> bool {
     !is_switch && (variable.contains("ENDPOINT") || variable.ends_with("BASE_URL"))
 }
 
-fn client_options(access: &Access) -> Result<ClientOptions, Error> {
+fn client_options(access: &BucketAccess) -> Result<ClientOptions, Error> {
     if access.endpoint.as_deref().is_some_and(|url| !is_http(url)) {
         return Err(refuse(
             "--backup-endpoint must be https://HOST:PORT or http://HOST:PORT, without user or query",
@@ -267,7 +270,7 @@ mod tests {
 
     /// Making a client sends no request.
     fn refusal(url: &str, variables: &[(&str, &str)]) -> Option<String> {
-        let mut access = Access::new(url);
+        let mut access = BucketAccess::new(url);
         access.endpoint = Some("http://127.0.0.1:1".to_owned());
         let variables = variables
             .iter()

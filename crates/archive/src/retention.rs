@@ -14,7 +14,8 @@ use crate::names::File;
 /// So neither a wrong clock nor many full backups in a short time can remove the past.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Retention {
-    /// The number of full backups. The newest one is always kept.
+    /// The number of full backups. The newest one is always kept, and so is the one before the first
+    /// of a generation.
     pub full_backups: usize,
     /// How far the moments reach back from the newest full backup.
     pub age: Duration,
@@ -25,9 +26,14 @@ impl Retention {
     fn oldest_kept(self, mut full: Vec<File>) -> Option<File> {
         let age = SignedDuration::try_from(self.age).unwrap_or(SignedDuration::MAX);
         full.sort_by_key(|file| Reverse((file.generation.number, file.end)));
-        let newest = full.first()?.end.time;
-        let mut beyond_count = full.into_iter().skip(self.full_backups.saturating_sub(1));
-        beyond_count.find(|file| newest.duration_since(file.end.time) >= age)
+        let newest = *full.first()?;
+        // A cluster that has begun again without its data must not remove them at once.
+        let is_young = full
+            .get(1)
+            .is_some_and(|file| file.generation != newest.generation);
+        let count = self.full_backups.max(if is_young { 2 } else { 1 });
+        let mut beyond_count = full.into_iter().skip(count - 1);
+        beyond_count.find(|file| newest.end.time.duration_since(file.end.time) >= age)
     }
 }
 

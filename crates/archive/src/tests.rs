@@ -213,11 +213,13 @@ fn every_kept_moment_can_still_be_restored() {
     let begun = file(3, FileKind::Log { first: 1 }, 1);
     let restored = [full(3), log(1, 9), file(2, FileKind::Full, 4), begun];
     assert_eq!(spans(&after_removal(&restored, 2, 0)), [(3, 9), (4, 4)]);
-    assert_eq!(after_removal(&restored, 1, 0).files.len(), 2);
+    assert_eq!(spans(&after_removal(&restored, 1, 0)), [(3, 9), (4, 4)]);
+    let grown = [&restored[..], &[file(2, FileKind::Full, 6)]].concat();
+    assert_eq!(after_removal(&grown, 1, 0).files.len(), 2);
 }
 
 fn archive(dir: &Path, keys: &[&str]) -> Archive {
-    let mut access = Access::new(format!("file://{}/bucket", dir.display()));
+    let mut access = BucketAccess::new(format!("file://{}/bucket", dir.display()));
     if !keys.is_empty() {
         let path = dir.join("keys");
         std::fs::write(&path, keys.join("\n")).unwrap();
@@ -226,15 +228,15 @@ fn archive(dir: &Path, keys: &[&str]) -> Archive {
     Archive::create(&access).unwrap()
 }
 
-fn records(indexes: std::ops::RangeInclusive<u64>) -> Vec<Record> {
-    let record = |index| Record {
+fn records(indexes: std::ops::RangeInclusive<u64>) -> Vec<LogRecord> {
+    let record = |index| LogRecord {
         index,
         term: 2,
         time: second(index),
         level: 4,
         kind: RecordKind::Normal,
         payload: format!("value {index}").into(),
-        after: Some(State {
+        after: Some(RecordedState {
             revision: index as i64,
             hash: index * 31,
         }),

@@ -16,7 +16,7 @@ use std::io;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use ferrod_archive::{Access, Archive};
+use ferrod_archive::{Archive, BucketAccess};
 use ferrod_config::ContinuousBackup;
 use ferrod_engine::Engine;
 use ferrod_replica::AppliedLog;
@@ -31,23 +31,23 @@ const METRICS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A bucket whose settings have been checked.
 #[derive(Debug)]
-pub struct Destination {
+pub struct BackupDestination {
     archive: Archive,
     settings: ContinuousBackup,
 }
 
-impl Destination {
+impl BackupDestination {
     /// Reads credentials, keys and certificates. It does not matter whether the bucket answers.
     ///
     /// # Errors
     /// What is wrong with them, or with the URL.
-    pub fn open(settings: &ContinuousBackup) -> Result<Destination, ferrod_archive::Error> {
-        let mut access = Access::new(&settings.url);
+    pub fn open(settings: &ContinuousBackup) -> Result<BackupDestination, ferrod_archive::Error> {
+        let mut access = BucketAccess::new(&settings.url);
         access.endpoint.clone_from(&settings.endpoint);
         access.ca_file.clone_from(&settings.ca_file);
         access.key_file.clone_from(&settings.key_file);
         access.machine_credentials = settings.machine_credentials;
-        Ok(Destination {
+        Ok(BackupDestination {
             archive: Archive::create(&access)?,
             settings: settings.clone(),
         })
@@ -79,9 +79,9 @@ impl Shipping {
     pub fn start(
         engine: Arc<Engine>,
         log: Arc<AppliedLog>,
-        destination: Destination,
+        destination: BackupDestination,
     ) -> io::Result<Shipping> {
-        let Destination { archive, settings } = destination;
+        let BackupDestination { archive, settings } = destination;
         let shared = Arc::new(Shared {
             report: Report::new(&engine, log.clone(), &settings.url),
             engine,

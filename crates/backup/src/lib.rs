@@ -12,7 +12,7 @@ mod schedule;
 use ferrod_mvcc::Views;
 use ferrod_snapshot::{Backup, Error};
 
-pub use continuous::{Destination, Shipping};
+pub use continuous::{BackupDestination, Shipping};
 pub use early::{HeldCalls, stranded};
 pub use schedule::run;
 

@@ -6,7 +6,7 @@ use ferrod_proto::etcdserverpb::{
     MoveLeaderRequest, MoveLeaderResponse, StatusRequest, StatusResponse,
     alarm_request::AlarmAction,
 };
-use ferrod_proto::usage::{UsageRequest, UsageResponse};
+use ferrod_proto::usage::{RevisionAtRequest, RevisionAtResponse, UsageRequest, UsageResponse};
 
 use crate::method::Method;
 use crate::{Client, Error};
@@ -17,6 +17,8 @@ const STATUS: Method<StatusRequest, StatusResponse> =
     Method::repeatable("/etcdserverpb.Maintenance/Status");
 const USAGE: Method<UsageRequest, UsageResponse> =
     Method::repeatable("/ferrod.usage.v1.Usage/Report");
+const REVISION_AT: Method<RevisionAtRequest, RevisionAtResponse> =
+    Method::repeatable("/ferrod.usage.v1.Timeline/RevisionAt");
 const HASH: Method<HashRequest, HashResponse> =
     Method::repeatable("/etcdserverpb.Maintenance/Hash");
 const HASH_KV: Method<HashKvRequest, HashKvResponse> =
@@ -40,6 +42,13 @@ impl Client {
     /// this method.
     pub async fn usage(&self, request: UsageRequest) -> Result<UsageResponse, Error> {
         self.unary(USAGE, request).await
+    }
+
+    /// The revision that the answering member had at a time, in microseconds since 1970. Only ferrod
+    /// has this method.
+    pub async fn revision_at(&self, unix_micros: i64) -> Result<RevisionAtResponse, Error> {
+        let request = RevisionAtRequest { unix_micros };
+        self.unary(REVISION_AT, request).await
     }
 
     /// Hash of the whole backend of the answering member.

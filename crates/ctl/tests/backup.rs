@@ -11,7 +11,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use ferrod_archive::{Access, Archive, Record};
+use ferrod_archive::{Archive, BucketAccess, LogRecord};
 use ferrod_ctl::{Environment, Terminal};
 
 const CLUSTER: u64 = 0xcdf8_1819_4e3a_8c32;
@@ -253,8 +253,8 @@ fn a_damaged_full_backup_is_replaced_by_an_older_one_and_fails_a_verification() 
 }
 
 /// Writes the log file that ends at entry 26 again, as a sound file.
-fn rewrite(backup: &Backup, change: impl Fn(&mut Record)) {
-    let archive = Archive::open(&Access::new(backup.url())).unwrap();
+fn rewrite(backup: &Backup, change: impl Fn(&mut LogRecord)) {
+    let archive = Archive::open(&BucketAccess::new(backup.url())).unwrap();
     let generation = archive.generations(CLUSTER).unwrap()[0];
     let file = archive.logs_from(generation, 26).unwrap()[0];
     let mut records = archive.fetch_log(file).records().unwrap();
@@ -308,7 +308,7 @@ fn a_wrong_key_is_named_and_not_shown() {
 #[test]
 fn a_cluster_that_has_begun_again_without_its_data_gets_a_warning() {
     let backup = Backup::unpack("plain");
-    let archive = Archive::open(&Access::new(backup.url())).unwrap();
+    let archive = Archive::open(&BucketAccess::new(backup.url())).unwrap();
     let mut generation = archive.generations(CLUSTER).unwrap()[0];
     let mut empty = archive.full_backups(generation).unwrap()[0];
     let (mut reader, mut buffer) = (archive.read_full(empty).unwrap(), [0; 4096]);

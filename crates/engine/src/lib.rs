@@ -10,9 +10,11 @@ pub mod database;
 
 mod engine;
 mod request_ids;
+mod revision_times;
 
 pub use engine::{
     Engine, FlushLoop, ForwardedRenewal, MemberProgram, NodeObserver, RenewalQueue, RequestLimits,
     WrittenKeys, flush_bytes_range, forward_renewals,
 };
 pub use request_ids::RequestIds;
+pub use revision_times::RevisionTimes;

@@ -11,6 +11,7 @@ use crate::limits::password_work::PasswordWork;
 use crate::serving::ServingState;
 use crate::spans::Tracer;
 use ferrod_backup::HeldCalls;
+use ferrod_engine::RevisionTimes;
 
 /// Everything that calls need in addition to the engine.
 pub struct CallServices {
@@ -28,6 +29,8 @@ pub struct CallServices {
     pub(crate) callers: Mutex<Vec<Arc<Callers>>>,
     /// The permit to look at the children of a prefix.
     pub(crate) usage_permit: Arc<Semaphore>,
+    /// Which revision the member had when.
+    pub revision_times: RevisionTimes,
 }
 
 impl CallServices {
@@ -48,6 +51,7 @@ impl CallServices {
             serving,
             callers: Mutex::default(),
             usage_permit: Arc::new(Semaphore::new(1)),
+            revision_times: RevisionTimes::default(),
         }
     }
 

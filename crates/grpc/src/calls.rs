@@ -29,6 +29,7 @@ pub(crate) mod request_body;
 mod slow_calls;
 mod snapshot;
 pub mod status;
+mod timeline;
 mod usage;
 mod watch;
 mod write_reply;

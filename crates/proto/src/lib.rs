@@ -53,7 +53,7 @@ packages! {
     health = "grpc.health.v1.rs";
     /// What members of one cluster say to each other; ferrod's own.
     peer = "ferrod.peer.v1.rs";
-    /// Who fills a store, and who calls it.
+    /// Who fills a store, who calls it, and when it had which revision.
     usage = "ferrod.usage.v1.rs";
     /// Spans for an OpenTelemetry collector.
     otlp = "opentelemetry.proto.collector.trace.v1.rs";

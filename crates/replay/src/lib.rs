@@ -7,12 +7,12 @@
 //! ```no_run
 //! use std::sync::Arc;
 //!
-//! use ferrod_archive::{Access, Archive, Target};
+//! use ferrod_archive::{BucketAccess, Archive, Target};
 //! use ferrod_mvcc::backend::Memory;
-//! use ferrod_replay::{Replay, Source};
+//! use ferrod_replay::{Replay, ClusterBackup};
 //!
-//! let archive = Archive::open(&Access::new("s3://backups/main"))?;
-//! let source = Source::new(archive, 0xcdf8_1819_4e3a_8c32, None);
+//! let archive = Archive::open(&BucketAccess::new("s3://backups/main"))?;
+//! let source = ClusterBackup::new(archive, 0xcdf8_1819_4e3a_8c32, None);
 //! let replay = Replay::to(source, Target::Revision(90), Arc::new(Memory::new()), &mut |_done, _total| {})?;
 //! println!("rebuilt {}", replay.moment());
 //! # Ok::<(), Box<dyn std::error::Error>>(())
@@ -25,5 +25,5 @@ mod replay;
 mod source;
 
 pub use error::Error;
-pub use replay::{Progress, Replay};
-pub use source::Source;
+pub use replay::{Replay, ReplayProgress};
+pub use source::ClusterBackup;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ferrod_archive::{Archive, File, Record, RecordKind, State};
+use ferrod_archive::{Archive, File, LogRecord, RecordKind, RecordedState};
 use ferrod_logging::error_chain;
 use ferrod_mvcc::backend::Backend;
 use ferrod_mvcc::{EntryId, Flusher, KeySpaceOptions, Views};
@@ -56,7 +56,7 @@ pub(crate) fn receive(
 }
 
 /// Why a record was not applied as in the cluster.
-pub(crate) enum Fault {
+pub(crate) enum ApplyFault {
     Diverged(String),
     Storage(Error),
 }
@@ -92,8 +92,8 @@ impl Machine {
         })
     }
 
-    pub(crate) fn state(&self) -> State {
-        State {
+    pub(crate) fn state(&self) -> RecordedState {
+        RecordedState {
             revision: self.store.revision(),
             hash: self.store.state_hash(),
         }
@@ -109,11 +109,11 @@ impl Machine {
     }
 
     /// Applies the next entry, and compares the result with that in the cluster.
-    pub(crate) fn apply(&mut self, record: Record) -> Result<(), Fault> {
+    pub(crate) fn apply(&mut self, record: LogRecord) -> Result<(), ApplyFault> {
         assert_eq!(record.index, self.applied.index + 1, "the log has a hole");
         let failed = |error: ferrod_store::Error| match error {
-            ferrod_store::Error::Storage(error) => Fault::Storage(Error::storage(error)),
-            error => Fault::Diverged(format!("cannot be applied: {}", error_chain(&error))),
+            ferrod_store::Error::Storage(error) => ApplyFault::Storage(Error::storage(error)),
+            error => ApplyFault::Diverged(format!("cannot be applied: {}", error_chain(&error))),
         };
         let level = ClusterLevel(record.level.into());
         level.check_supported().map_err(failed)?;
@@ -129,10 +129,10 @@ impl Machine {
             term: record.term,
         };
         if let Some(recorded) = record.after {
-            compare(self.state(), recorded).map_err(Fault::Diverged)?;
+            compare(self.state(), recorded).map_err(ApplyFault::Diverged)?;
         }
         if self.views.unflushed_bytes() >= FLUSH_BYTES {
-            self.settle().map_err(Fault::Storage)?;
+            self.settle().map_err(ApplyFault::Storage)?;
         } else if record.index.is_multiple_of(PUBLISH_ENTRIES) {
             self.store.publish(self.applied);
         }
@@ -157,7 +157,7 @@ impl Machine {
 }
 
 /// The error is the rest of a sentence.
-pub(crate) fn compare(found: State, recorded: State) -> Result<(), String> {
+pub(crate) fn compare(found: RecordedState, recorded: RecordedState) -> Result<(), String> {
     if found == recorded {
         return Ok(());
     }

@@ -3,30 +3,32 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use ferrod_archive::{FetchedLog, File, Generation, Moment, Plan, Record, State, Target};
+use ferrod_archive::{
+    FetchedLog, File, Generation, LogRecord, Moment, RecordedState, RestorePlan, Target,
+};
 use ferrod_mvcc::Views;
 use ferrod_mvcc::backend::Backend;
 use ferrod_snapshot::{Backup, Header};
 
 use crate::error::Error;
-use crate::machine::{self, Fault, Machine};
-use crate::source::Source;
+use crate::machine::{self, ApplyFault, Machine};
+use crate::source::ClusterBackup;
 
 /// Limits of the log files that are downloaded ahead.
 const AHEAD_FILES: usize = 64;
 const AHEAD_BYTES: u64 = 32 << 20;
 
 /// Is told how many bytes of the files are done, and how many there are.
-pub type Progress<'p> = &'p mut dyn FnMut(u64, u64);
+pub type ReplayProgress<'p> = &'p mut dyn FnMut(u64, u64);
 
 /// A database with one moment of a backup.
 pub struct Replay {
-    pub(crate) source: Source,
+    pub(crate) source: ClusterBackup,
     machine: Machine,
     backend: Arc<dyn Backend>,
     base: File,
     moment: Moment,
-    /// The end of the window before.
+    /// The highest end of the windows before.
     earlier: Option<(Generation, Moment)>,
     /// What is wrong with the newer full backups that were passed over.
     passed_over: Vec<ferrod_archive::Error>,
@@ -36,7 +38,7 @@ pub struct Replay {
 struct Start {
     base: File,
     header: Header,
-    plan: Plan,
+    plan: RestorePlan,
     passed_over: Vec<ferrod_archive::Error>,
 }
 
@@ -46,10 +48,10 @@ impl Replay {
     /// # Errors
     /// [`Error`]. The caller must delete the database then.
     pub fn to(
-        source: Source,
+        source: ClusterBackup,
         target: Target,
         backend: Arc<dyn Backend>,
-        progress: Progress<'_>,
+        progress: ReplayProgress<'_>,
     ) -> Result<Replay, Error> {
         let plan = source.quick_plan(target)?;
         let start = Start::receive(&source, plan, &backend, progress)?;
@@ -63,7 +65,10 @@ impl Replay {
     }
 
     /// Receives another full backup beside the present state, which stays if that fails.
-    pub(crate) fn start_over(self, plan: Plan) -> Result<(Replay, Result<(), Error>), Error> {
+    pub(crate) fn start_over(
+        self,
+        plan: RestorePlan,
+    ) -> Result<(Replay, Result<(), Error>), Error> {
         let start = match Start::receive(&self.source, plan, &self.backend, &mut |_, _| {}) {
             Ok(start) => start,
             Err(error) => return Ok((self, Err(error))),
@@ -75,10 +80,10 @@ impl Replay {
     }
 
     fn install(
-        source: Source,
+        source: ClusterBackup,
         backend: Arc<dyn Backend>,
         start: Start,
-    ) -> Result<(Replay, Plan), Error> {
+    ) -> Result<(Replay, RestorePlan), Error> {
         let Start {
             base,
             header,
@@ -87,7 +92,7 @@ impl Replay {
         } = start;
         let machine = Machine::install(&backend, base.end.index)?;
         let found = machine.state();
-        let recorded = State {
+        let recorded = RecordedState {
             revision: header.revision,
             hash: header.context[..]
                 .try_into()
@@ -108,7 +113,7 @@ impl Replay {
             backend,
             base,
             moment: base.end,
-            earlier: plan.earlier,
+            earlier: plan.highest_earlier,
             passed_over,
         };
         Ok((replay, plan))
@@ -132,7 +137,7 @@ impl Replay {
         self.base
     }
 
-    /// The end of the previous window, if it has a higher revision. Then the cluster was set back, or
+    /// The end of an earlier window, if it has a higher revision. Then the cluster was set back, or
     /// has begun again without its data.
     #[must_use]
     pub fn abandoned(&self) -> Option<(Generation, Moment)> {
@@ -189,7 +194,7 @@ impl Replay {
         &mut self,
         logs: &[File],
         target: Target,
-        progress: Progress<'_>,
+        progress: ReplayProgress<'_>,
     ) -> Result<(), Error> {
         let (mut done, total) = (0, logs.iter().map(|file| file.bytes).sum());
         let (mut waiting, mut ahead_bytes) = (logs.iter(), 0);
@@ -220,7 +225,7 @@ impl Replay {
     fn apply_file(
         &mut self,
         file: &File,
-        records: Vec<Record>,
+        records: Vec<LogRecord>,
         target: Target,
     ) -> Result<(), Error> {
         let applied = self.moment.index;
@@ -235,8 +240,8 @@ impl Replay {
             }
             let (index, time) = (record.index, record.time);
             self.machine.apply(record).map_err(|fault| match fault {
-                Fault::Storage(error) => error,
-                Fault::Diverged(difference) => Error::Diverged {
+                ApplyFault::Storage(error) => error,
+                ApplyFault::Diverged(difference) => Error::Diverged {
                     text: format!("entry {index} in {} {difference}", file.name()),
                     last_good: self.last_good(),
                 },
@@ -263,10 +268,10 @@ impl Replay {
 impl Start {
     /// Receives the newest full backup of the plan that can be read.
     fn receive(
-        source: &Source,
-        mut plan: Plan,
+        source: &ClusterBackup,
+        mut plan: RestorePlan,
         backend: &Arc<dyn Backend>,
-        progress: Progress<'_>,
+        progress: ReplayProgress<'_>,
     ) -> Result<Start, Error> {
         let mut passed_over = Vec::new();
         let mut tried = Vec::new();

@@ -24,7 +24,7 @@ mod versions;
 
 use std::pin::Pin;
 
-use ferrod_backup::Destination;
+use ferrod_backup::BackupDestination;
 use ferrod_config::Config;
 use ferrod_datadir::DataDir;
 
@@ -101,7 +101,7 @@ async fn live(
     let destination = config
         .continuous_backup
         .as_ref()
-        .map(Destination::open)
+        .map(BackupDestination::open)
         .transpose();
     let destination =
         destination.map_err(|error| Error::Start(format!("--backup-url: {error}")))?;

@@ -6,9 +6,9 @@ use ferrod_client::proto::request_op::Request;
 use ferrod_client::proto::{Compare, KeyValue, PutRequest, RequestOp};
 use ferrod_client::txn::{self, CompareResult};
 
-/// The kind of a [`Change`].
+/// The kind of a [`KeyUndo`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Action {
+pub enum UndoAction {
     /// The key was deleted since, and is put back.
     Restore,
     /// The key has another value or lease now, and gets the old ones.
@@ -21,8 +21,8 @@ pub enum Action {
 
 /// A key that differs from its past.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Change {
-    pub(crate) action: Action,
+pub struct KeyUndo {
+    pub(crate) action: UndoAction,
     pub(crate) key: Bytes,
     pub(crate) value: Bytes,
     /// The lease that the key gets; 0 for none.
@@ -32,15 +32,15 @@ pub struct Change {
     pub(crate) seen: i64,
 }
 
-impl Change {
+impl KeyUndo {
     /// The change that leads from `now` to `then`, or `None` if they are equal.
-    pub(crate) fn between(then: Option<KeyValue>, now: Option<&KeyValue>) -> Option<Change> {
+    pub(crate) fn between(then: Option<KeyValue>, now: Option<&KeyValue>) -> Option<KeyUndo> {
         let (action, key, value, lease) = match (then, now) {
-            (Some(then), None) => (Action::Restore, then.key, then.value, then.lease),
-            (Some(then), Some(_)) => (Action::Revert, then.key, then.value, then.lease),
-            (None, now) => (Action::Delete, now?.key.clone(), Bytes::new(), 0),
+            (Some(then), None) => (UndoAction::Restore, then.key, then.value, then.lease),
+            (Some(then), Some(_)) => (UndoAction::Revert, then.key, then.value, then.lease),
+            (None, now) => (UndoAction::Delete, now?.key.clone(), Bytes::new(), 0),
         };
-        let change = Change {
+        let change = KeyUndo {
             action,
             key,
             value,
@@ -57,7 +57,7 @@ impl Change {
     }
 
     /// What happens to the key.
-    pub fn action(&self) -> Action {
+    pub fn action(&self) -> UndoAction {
         self.action
     }
 
@@ -69,7 +69,7 @@ impl Change {
     /// Whether the key is as this change would leave it.
     pub(crate) fn is_done(&self, now: Option<&KeyValue>) -> bool {
         match self.action {
-            Action::Delete => now.is_none(),
+            UndoAction::Delete => now.is_none(),
             _ => now.is_some_and(|now| now.value == self.value && now.lease == self.lease),
         }
     }
@@ -79,15 +79,15 @@ impl Change {
         mod_revision(now) == self.seen
     }
 
-    /// [`Change::is_current`] as a condition of a transaction.
+    /// [`KeyUndo::is_current`] as a condition of a transaction.
     pub(crate) fn guard(&self) -> Compare {
         txn::mod_revision(self.key.clone(), CompareResult::Equal, self.seen)
     }
 
     pub(crate) fn operation(&self) -> RequestOp {
         match self.action {
-            Action::Delete => txn::delete(KeyRange::single(self.key.clone())),
-            Action::Restore | Action::Revert => RequestOp {
+            UndoAction::Delete => txn::delete(KeyRange::single(self.key.clone())),
+            UndoAction::Restore | UndoAction::Revert => RequestOp {
                 request: Some(Request::RequestPut(PutRequest {
                     key: self.key.clone(),
                     value: self.value.clone(),
@@ -95,7 +95,7 @@ impl Change {
                     ..PutRequest::default()
                 })),
             },
-            Action::Skip => unreachable!("a key that is skipped is in no transaction"),
+            UndoAction::Skip => unreachable!("a key that is skipped is in no transaction"),
         }
     }
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ferrod_client::Client;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use crate::change::{Action, Change};
+use crate::change::{KeyUndo, UndoAction};
 use crate::error::Error;
 use crate::retry::until_answered;
 
@@ -17,7 +17,7 @@ const CALLS_MAX: usize = 32;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LostLeases {
-    /// The key is left as it is now. Its owner is gone, and nobody would delete it again.
+    /// The key is left as it is now. Its owner is gone, so no client would delete it again.
     #[default]
     Skip,
     /// The key is written without a lease, so it never expires.
@@ -26,10 +26,10 @@ pub enum LostLeases {
 
 impl LostLeases {
     /// Adapts a change whose lease is gone.
-    pub(crate) fn apply(self, change: &mut Change) {
+    pub(crate) fn apply(self, change: &mut KeyUndo) {
         change.lease = 0;
         match self {
-            LostLeases::Skip => (change.action, change.value) = (Action::Skip, Bytes::new()),
+            LostLeases::Skip => (change.action, change.value) = (UndoAction::Skip, Bytes::new()),
             LostLeases::Detach => change.is_detached = true,
         }
     }

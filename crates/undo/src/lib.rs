@@ -4,24 +4,24 @@
 //! keeps the differences in a temporary file. [`Plan::write`] applies them as ordinary transactions,
 //! in which each key is guarded against a change since the comparison. Only etcd's API is used.
 //!
-//! The past is the [`History`] of the cluster, or anything else that implements [`Past`], such as a
+//! The past is the [`ClusterPast`] of the cluster, or anything else that implements [`Past`], such as a
 //! backup.
 //!
 //! ```no_run
 //! use ferrod_client::{Client, Config, KeyRange};
-//! use ferrod_undo::{History, Keys, LostLeases, Outcome, Plan};
+//! use ferrod_undo::{ClusterPast, Keys, LostLeases, KeyOutcome, Plan};
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! let client = Client::connect(Config::new(["http://127.0.0.1:2379"])).await?;
 //! let keys = Keys::new([KeyRange::prefix("/app/")]);
-//! let mut past = History::new(&client, 1041)?;
+//! let mut past = ClusterPast::new(&client, 1041)?;
 //! let mut plan = Plan::make(&client, &keys, &mut past, LostLeases::Skip, |_| {}).await?;
 //! println!("{} keys differ", plan.counts().writes());
 //!
 //! let mut writer = plan.write(&client)?;
 //! while let Some(settled) = writer.next().await? {
 //!     for (change, outcome) in settled {
-//!         if outcome == Outcome::ChangedMeanwhile {
+//!         if outcome == KeyOutcome::ChangedMeanwhile {
 //!             println!("{:?} was left as it is", change.key());
 //!         }
 //!     }
@@ -46,11 +46,11 @@ mod past;
 mod plan;
 mod writer;
 
-pub use change::{Action, Change};
+pub use change::{KeyUndo, UndoAction};
 pub use error::Error;
 pub use keys::Keys;
 pub use leases::LostLeases;
-pub use past::{History, Past};
+pub use past::{ClusterPast, Past};
 pub use plan::{Counts, Plan};
-pub use spool::Changes;
-pub use writer::{Outcome, Writer};
+pub use spool::PlannedKeys;
+pub use writer::{KeyOutcome, Writer};

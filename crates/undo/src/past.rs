@@ -19,27 +19,27 @@ pub trait Past {
 
 /// A revision that the cluster has not compacted yet.
 #[derive(Debug)]
-pub struct History {
+pub struct ClusterPast {
     client: Client,
     revision: i64,
 }
 
-impl History {
+impl ClusterPast {
     /// Reads from the cluster at this revision.
     ///
     /// # Errors
     /// [`Error::NoRevision`] below 1. Whether the cluster has the revision shows with the first page.
-    pub fn new(client: &Client, revision: i64) -> Result<History, Error> {
+    pub fn new(client: &Client, revision: i64) -> Result<ClusterPast, Error> {
         // The cluster would answer with the present.
         if revision < 1 {
             return Err(Error::NoRevision(revision));
         }
         let client = client.clone();
-        Ok(History { client, revision })
+        Ok(ClusterPast { client, revision })
     }
 
     /// Reads from the cluster at its present revision. The user must be allowed to read `range`.
-    pub(crate) async fn present(client: &Client, range: KeyRange) -> Result<History, Error> {
+    pub(crate) async fn present(client: &Client, range: KeyRange) -> Result<ClusterPast, Error> {
         let (key, range_end) = range.into_parts();
         let request = RangeRequest {
             key: key.clone(),
@@ -49,7 +49,7 @@ impl History {
         };
         // Not repeated: nothing is lost yet, and a wrong endpoint should show soon.
         match client.range(request).await {
-            Ok(response) => History::new(client, response.header.unwrap_or_default().revision),
+            Ok(response) => ClusterPast::new(client, response.header.unwrap_or_default().revision),
             Err(error) if error.api() == Some(ApiError::PermissionDenied) => {
                 Err(Error::MayNotRead(key))
             }
@@ -63,7 +63,7 @@ impl History {
     }
 }
 
-impl Past for History {
+impl Past for ClusterPast {
     async fn page(&mut self, range: KeyRange, limit: usize) -> Result<Vec<KeyValue>, Error> {
         let (key, range_end) = range.into_parts();
         let mut request = RangeRequest {

@@ -5,13 +5,13 @@ use std::cmp::Ordering;
 use ferrod_client::Client;
 use ferrod_client::proto::KeyValue;
 
-use crate::change::{Action, Change};
+use crate::change::{KeyUndo, UndoAction};
 use crate::cursor::Cursor;
 use crate::error::Error;
 use crate::keys::Keys;
 use crate::leases::{self, LostLeases};
-use crate::past::{History, Past};
-use crate::spool::{Changes, Spool};
+use crate::past::{ClusterPast, Past};
+use crate::spool::{PlannedKeys, Spool};
 use crate::writer::Writer;
 
 /// Limits of the keys whose leases are looked up together.
@@ -34,13 +34,13 @@ pub struct Plan {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Counts {
-    /// Keys with [`Action::Restore`].
+    /// Keys with [`UndoAction::Restore`].
     pub restore: u64,
-    /// Keys with [`Action::Revert`].
+    /// Keys with [`UndoAction::Revert`].
     pub revert: u64,
-    /// Keys with [`Action::Delete`].
+    /// Keys with [`UndoAction::Delete`].
     pub delete: u64,
-    /// Keys with [`Action::Skip`].
+    /// Keys with [`UndoAction::Skip`].
     pub skip: u64,
     /// Those of the restored and reverted keys that lose their lease.
     pub detach: u64,
@@ -78,7 +78,7 @@ impl Plan {
         let Some(first) = keys.ranges().next() else {
             return Ok(plan);
         };
-        let mut present = History::present(client, first).await?;
+        let mut present = ClusterPast::present(client, first).await?;
         plan.revision = present.revision();
         let (mut group, mut bytes, mut compared) = (Vec::new(), 0, 0);
         for span in keys.spans() {
@@ -102,7 +102,7 @@ impl Plan {
         let doubtful = group.iter().filter_map(Pair::doubtful_lease);
         let lost = leases::lost(client, doubtful.collect()).await?;
         for Pair { then, now } in group {
-            let mut change = Change::between(then, now.as_ref());
+            let mut change = KeyUndo::between(then, now.as_ref());
             if let Some(leased) = change.as_mut().filter(|one| lost.contains(&one.lease)) {
                 self.lost_leases.apply(leased);
                 // An earlier undo has detached it.
@@ -115,10 +115,10 @@ impl Plan {
                 continue;
             };
             *match change.action {
-                Action::Restore => &mut self.counts.restore,
-                Action::Revert => &mut self.counts.revert,
-                Action::Delete => &mut self.counts.delete,
-                Action::Skip => &mut self.counts.skip,
+                UndoAction::Restore => &mut self.counts.restore,
+                UndoAction::Revert => &mut self.counts.revert,
+                UndoAction::Delete => &mut self.counts.delete,
+                UndoAction::Skip => &mut self.counts.skip,
             } += 1;
             self.counts.detach += u64::from(change.is_detached);
             self.spool.push(&change)?;
@@ -140,7 +140,7 @@ impl Plan {
     ///
     /// # Errors
     /// If the temporary file fails.
-    pub fn changes(&mut self) -> Result<Changes<'_>, Error> {
+    pub fn changes(&mut self) -> Result<PlannedKeys<'_>, Error> {
         self.spool.read()
     }
 
@@ -176,7 +176,7 @@ impl Pair {
 
 async fn next_pair(
     then: &mut Cursor<'_, impl Past>,
-    now: &mut Cursor<'_, History>,
+    now: &mut Cursor<'_, ClusterPast>,
 ) -> Result<Option<Pair>, Error> {
     let old = then.peek().await?;
     let new = now.peek().await.map_err(|error| match error {

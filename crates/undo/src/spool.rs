@@ -5,15 +5,15 @@ use std::io::{self, BufReader, BufWriter, Read as _, Seek as _, Write as _};
 
 use bytes::Bytes;
 
-use crate::change::{Action, Change};
+use crate::change::{KeyUndo, UndoAction};
 use crate::error::Error;
 
 /// An action is stored as its place here.
-const ACTIONS: [Action; 4] = [
-    Action::Restore,
-    Action::Revert,
-    Action::Delete,
-    Action::Skip,
+const ACTIONS: [UndoAction; 4] = [
+    UndoAction::Restore,
+    UndoAction::Revert,
+    UndoAction::Delete,
+    UndoAction::Skip,
 ];
 
 /// A file without a name, which the system removes however the process ends.
@@ -30,15 +30,15 @@ impl Spool {
     }
 
     /// Appends a change. All are appended before the first is read.
-    pub(crate) fn push(&mut self, change: &Change) -> Result<(), Error> {
+    pub(crate) fn push(&mut self, change: &KeyUndo) -> Result<(), Error> {
         self.len += 1;
         write(&mut self.file, change).map_err(Error::Spool)
     }
 
-    pub(crate) fn read(&mut self) -> Result<Changes<'_>, Error> {
+    pub(crate) fn read(&mut self) -> Result<PlannedKeys<'_>, Error> {
         // This flushes, too.
         self.file.rewind().map_err(Error::Spool)?;
-        Ok(Changes {
+        Ok(PlannedKeys {
             file: BufReader::new(self.file.get_ref()),
             left: self.len,
         })
@@ -47,13 +47,13 @@ impl Spool {
 
 /// The changes of a plan, in the order of their keys.
 #[derive(Debug)]
-pub struct Changes<'a> {
+pub struct PlannedKeys<'a> {
     file: BufReader<&'a File>,
     left: u64,
 }
 
-impl Iterator for Changes<'_> {
-    type Item = Result<Change, Error>;
+impl Iterator for PlannedKeys<'_> {
+    type Item = Result<KeyUndo, Error>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.left = self.left.checked_sub(1)?;
@@ -65,7 +65,7 @@ impl Iterator for Changes<'_> {
     }
 }
 
-fn write(file: &mut BufWriter<File>, change: &Change) -> io::Result<()> {
+fn write(file: &mut BufWriter<File>, change: &KeyUndo) -> io::Result<()> {
     let action = ACTIONS.iter().position(|action| *action == change.action);
     let action = action.expect("all actions are listed") as u8;
     file.write_all(&[action, u8::from(change.is_detached)])?;
@@ -78,11 +78,11 @@ fn write(file: &mut BufWriter<File>, change: &Change) -> io::Result<()> {
     Ok(())
 }
 
-impl Changes<'_> {
-    fn change(&mut self) -> io::Result<Change> {
+impl PlannedKeys<'_> {
+    fn change(&mut self) -> io::Result<KeyUndo> {
         let [action, is_detached] = self.array()?;
         let action = ACTIONS.get(usize::from(action));
-        Ok(Change {
+        Ok(KeyUndo {
             action: *action.ok_or(io::ErrorKind::InvalidData)?,
             is_detached: is_detached != 0,
             lease: i64::from_le_bytes(self.array()?),

@@ -12,11 +12,11 @@ use ferrod_client::txn::Txn;
 use ferrod_client::{Client, KeyRange};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use crate::change::{Action, Change};
+use crate::change::{KeyUndo, UndoAction};
 use crate::error::Error;
 use crate::leases::{self, LostLeases};
 use crate::retry::{is_too_large, until_answered};
-use crate::spool::Changes;
+use crate::spool::PlannedKeys;
 
 /// Within etcd's defaults for `--max-txn-ops` and `--max-request-bytes`.
 const KEYS_MAX: usize = 128;
@@ -27,25 +27,25 @@ const READS_MAX: usize = 16;
 
 /// What has become of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outcome {
+pub enum KeyOutcome {
     /// The key is as the plan wants it.
     Done,
     /// The key was written without its lease, which has ended since the plan was made.
     Detached,
     /// The key was not written, because its lease has ended since the plan was made.
     LeaseEnded,
-    /// The key was not written, because somebody has changed it since the plan was made.
+    /// The key was not written, because another client has changed it since the plan was made.
     ChangedMeanwhile,
     /// The key was not written, because a request with it alone exceeds a limit of the client or
     /// of the server.
     TooLarge,
 }
 
-/// Applies the changes of a plan in the order of their keys, except those with [`Action::Skip`].
+/// Applies the changes of a plan in the order of their keys, except those with [`UndoAction::Skip`].
 #[derive(Debug)]
 pub struct Writer<'a> {
     client: Client,
-    changes: Peekable<Changes<'a>>,
+    changes: Peekable<PlannedKeys<'a>>,
     lost_leases: LostLeases,
     /// Parts of transactions that have failed; the last is sent next.
     again: Vec<Vec<Pending>>,
@@ -56,15 +56,19 @@ pub struct Writer<'a> {
 
 #[derive(Debug)]
 struct Pending {
-    change: Change,
-    /// [`Outcome::Done`] or [`Outcome::Detached`].
-    success: Outcome,
+    change: KeyUndo,
+    /// [`KeyOutcome::Done`] or [`KeyOutcome::Detached`].
+    success: KeyOutcome,
 }
 
-type Settled = Vec<(Change, Outcome)>;
+type Settled = Vec<(KeyUndo, KeyOutcome)>;
 
 impl<'a> Writer<'a> {
-    pub(crate) fn new(client: Client, changes: Changes<'a>, lost_leases: LostLeases) -> Writer<'a> {
+    pub(crate) fn new(
+        client: Client,
+        changes: PlannedKeys<'a>,
+        lost_leases: LostLeases,
+    ) -> Writer<'a> {
         Writer {
             client,
             changes: changes.peekable(),
@@ -87,10 +91,10 @@ impl<'a> Writer<'a> {
     /// Returns `None` at the end of the plan.
     ///
     /// # Errors
-    /// If the cluster refuses a change for another reason than those in [`Outcome`], or stays
+    /// If the cluster refuses a change for another reason than those in [`KeyOutcome`], or stays
     /// away. After an error, or if the future is dropped, the transaction may or may not take
     /// effect. Do not go on with this writer then, but make a new plan.
-    pub async fn next(&mut self) -> Result<Option<Vec<(Change, Outcome)>>, Error> {
+    pub async fn next(&mut self) -> Result<Option<Vec<(KeyUndo, KeyOutcome)>>, Error> {
         let batch = match self.again.pop() {
             Some(batch) => batch,
             None => self.read_batch()?,
@@ -114,16 +118,16 @@ impl<'a> Writer<'a> {
     fn read_batch(&mut self) -> Result<Vec<Pending>, Error> {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         while batch.len() < self.keys_max {
-            let fits = |change: &Change| bytes + change.request_bytes() <= self.bytes_max;
+            let fits = |change: &KeyUndo| bytes + change.request_bytes() <= self.bytes_max;
             let next = self
                 .changes
                 .next_if(|next| batch.is_empty() || next.as_ref().map_or(true, fits));
             let Some(change) = next.transpose()? else {
                 break;
             };
-            if change.action != Action::Skip {
+            if change.action != UndoAction::Skip {
                 bytes += change.request_bytes();
-                let success = Outcome::Done;
+                let success = KeyOutcome::Done;
                 batch.push(Pending { change, success });
             }
         }
@@ -139,7 +143,7 @@ impl<'a> Writer<'a> {
             let outcome = match found.kvs.first() {
                 now if one.change.is_current(now) => None,
                 now if one.change.is_done(now) => Some(one.success),
-                _ => Some(Outcome::ChangedMeanwhile),
+                _ => Some(KeyOutcome::ChangedMeanwhile),
             };
             Ok::<_, Error>((one, outcome))
         };
@@ -154,7 +158,7 @@ impl<'a> Writer<'a> {
         }
         if settled.is_empty() {
             // A missing key has been created and deleted again, and that could go on forever.
-            return Ok(self.split(rest, Outcome::ChangedMeanwhile));
+            return Ok(self.split(rest, KeyOutcome::ChangedMeanwhile));
         }
         self.keep(rest);
         Ok(settled)
@@ -182,7 +186,7 @@ impl<'a> Writer<'a> {
             }
             _ => return Err(error.into()),
         }
-        Ok(self.split(batch, Outcome::TooLarge))
+        Ok(self.split(batch, KeyOutcome::TooLarge))
     }
 
     /// Adapts the changes whose lease has ended since the plan was made.
@@ -197,23 +201,23 @@ impl<'a> Writer<'a> {
         };
         if lost.is_empty() {
             // It has been granted again, with the same id.
-            return Ok(self.split(batch, Outcome::LeaseEnded));
+            return Ok(self.split(batch, KeyOutcome::LeaseEnded));
         }
         for one in &mut batch {
             if lost.contains(&one.change.lease) {
                 self.lost_leases.apply(&mut one.change);
-                one.success = Outcome::Detached;
+                one.success = KeyOutcome::Detached;
             }
         }
         let (skipped, rest): (Vec<_>, _) =
-            { batch.into_iter() }.partition(|one| one.change.action == Action::Skip);
+            { batch.into_iter() }.partition(|one| one.change.action == UndoAction::Skip);
         self.keep(rest);
-        let settle = |one: Pending| (one.change, Outcome::LeaseEnded);
+        let settle = |one: Pending| (one.change, KeyOutcome::LeaseEnded);
         Ok(skipped.into_iter().map(settle).collect())
     }
 
     /// Keeps the halves of a batch. A single change is settled with the outcome `alone` instead.
-    fn split(&mut self, mut batch: Vec<Pending>, alone: Outcome) -> Settled {
+    fn split(&mut self, mut batch: Vec<Pending>, alone: KeyOutcome) -> Settled {
         if batch.len() == 1 {
             return batch.into_iter().map(|one| (one.change, alone)).collect();
         }

@@ -2,14 +2,14 @@
 
 use std::time::SystemTime;
 
-use ferrod_archive::{Record, RecordKind, State};
+use ferrod_archive::{LogRecord, RecordKind, RecordedState};
 use ferrod_node::EntryKind;
 use ferrod_replica::AppliedEntry;
 use jiff::Timestamp;
 
-pub(super) fn record(applied: AppliedEntry) -> Record {
+pub(super) fn record(applied: AppliedEntry) -> LogRecord {
     let level = applied.level.and_then(|level| u8::try_from(level.0).ok());
-    Record {
+    LogRecord {
         index: applied.entry.index.0,
         term: applied.entry.term.0,
         time: timestamp(applied.time),
@@ -21,7 +21,7 @@ pub(super) fn record(applied: AppliedEntry) -> Record {
         payload: applied.entry.payload,
         after: applied
             .after
-            .map(|(revision, hash)| State { revision, hash }),
+            .map(|(revision, hash)| RecordedState { revision, hash }),
     }
 }
 

@@ -93,7 +93,7 @@ impl Report {
     }
 
     pub(super) fn progress(&self, progress: &Progress) {
-        let window = progress.full.map(|(oldest, newest)| {
+        let window = progress.full.map(|(oldest, File { end: newest, .. })| {
             (
                 oldest,
                 newest,

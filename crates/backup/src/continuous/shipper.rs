@@ -19,6 +19,7 @@ const TICK: Duration = Duration::from_millis(50);
 const FILE_INTERVAL: Duration = Duration::from_millis(700);
 /// A file is written earlier if so much waits.
 const FILE_BYTES: usize = 4 << 20;
+const BASE_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The first pause after a failure.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const FULL_PAUSE_MAX: Duration = Duration::from_secs(60);
@@ -43,6 +44,8 @@ pub(super) struct Shipper {
     is_gap_known: bool,
     /// When the last log file was begun.
     last_file: Duration,
+    /// When the full backup was last looked for.
+    base_seen: Duration,
     /// When to try again after a failure.
     retry_at: Option<Duration>,
     running_full: Option<(Generation, Receiver<FullEvent>)>,
@@ -80,6 +83,7 @@ impl Shipper {
             progress: None,
             is_gap_known: false,
             last_file: Duration::ZERO,
+            base_seen: Duration::ZERO,
             retry_at: None,
             running_full: None,
             full_pause: Pause::default(),
@@ -134,6 +138,10 @@ impl Shipper {
         if turn == self.turn {
             return;
         }
+        // The next member may be stopped too, before it has found where to continue.
+        if turn.is_none() && self.progress.is_some() && self.retry_at.is_none() {
+            let _left_to_the_next = self.ship(true);
+        }
         self.turn = turn;
         self.seek_again();
         if self.turn.is_none() {
@@ -167,6 +175,14 @@ impl Shipper {
                 self.seek_again();
                 return self.seek();
             };
+            if !self.has_base(&progress)? {
+                tracing::warn!(
+                    url = shared.settings.url,
+                    "the newest full backup has disappeared"
+                );
+                self.seek_again();
+                return self.seek();
+            }
             let began = self.now();
             let records: Vec<_> = entries.into_iter().map(record).collect();
             let file = shared.archive.write_log(progress.generation, &records)?;
@@ -184,6 +200,22 @@ impl Shipper {
             }
         }
         Ok(())
+    }
+
+    /// Whether the full backup that the log builds on is still there. A volume that was unmounted
+    /// takes writes as if nothing had happened, and a bucket may have been emptied.
+    fn has_base(&mut self, progress: &Progress) -> Result<bool, Error> {
+        let is_free = self.shared.settings.url.starts_with("file:");
+        let is_due = is_free || self.now() >= self.base_seen + BASE_CHECK_INTERVAL;
+        // A running removal may have taken it.
+        let Some((_, newest)) = progress
+            .full
+            .filter(|_| is_due && self.running_full.is_none())
+        else {
+            return Ok(true);
+        };
+        self.base_seen = self.now();
+        self.shared.archive.has(newest)
     }
 
     fn seek(&mut self) -> Result<(), Error> {
@@ -250,7 +282,7 @@ impl Shipper {
             ..
         } = &*self.shared;
         let cluster = engine.cluster.load();
-        let Some((_, newest)) = progress.full else {
+        let Some((_, File { end: newest, .. })) = progress.full else {
             // Without a version of the cluster, an export could not say which etcd can read it.
             return cluster.version.is_some();
         };
@@ -307,7 +339,7 @@ impl Shipper {
             self.generation_pause.begin(now, max);
         }
         if let Some(progress) = progress {
-            let full = Some((full.map_or(file.end, |(oldest, _)| oldest), file.end));
+            let full = Some((full.map_or(file.end, |(oldest, _)| oldest), file));
             self.advance(Progress { full, ..progress });
         }
     }

@@ -21,8 +21,8 @@ pub(super) struct Progress {
     pub(super) shipped: u64,
     /// The end of the last log file.
     pub(super) end: Option<Moment>,
-    /// The oldest and the newest full backup.
-    pub(super) full: Option<(Moment, Moment)>,
+    /// The moment of the oldest full backup, and the newest one.
+    pub(super) full: Option<(Moment, File)>,
 }
 
 /// The result of a look at the bucket.
@@ -76,17 +76,20 @@ pub(super) fn find(shared: &Shared) -> Result<Succession, Error> {
     let Some(applied) = catch_up(shared) else {
         return Ok(Succession::Unknown);
     };
+    // By a request the next member recognises the generation, even if no other follows. After a
+    // snapshot there may be none.
+    let first = shared
+        .log
+        .request_up_to(applied)
+        .unwrap_or(applied)
+        .max(shared.log.span().0);
     let progress = Progress {
         generation: Generation {
             cluster,
             number: highest.saturating_add(1),
             nonce: shared.engine.random.next_u64() as u32,
         },
-        // By this request the next member recognises the generation, even if no other follows.
-        shipped: shared
-            .log
-            .request_up_to(applied)
-            .map_or(applied, |index| index - 1),
+        shipped: first - 1,
         end: None,
         full: None,
     };
@@ -116,7 +119,7 @@ fn compare(shared: &Shared, generation: Generation) -> Result<Verdict, Error> {
                     generation,
                     shipped: last.end.index,
                     end: Some(last.end),
-                    full: full.first().zip(full.last()).map(|(a, b)| (a.end, b.end)),
+                    full: full.first().zip(full.last()).map(|(a, b)| (a.end, *b)),
                 }));
             }
             (Ok(Some(false)), _) => return Ok(Verdict::Other(Reason::OtherLog)),

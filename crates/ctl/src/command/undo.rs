@@ -1,18 +1,19 @@
 //! `undo`: sets keys back to an earlier revision.
 
-#[cfg_attr(not(feature = "offline"), path = "undo/without_backup.rs")]
-mod from_backup;
+#[cfg_attr(not(feature = "offline"), path = "undo/without_offline.rs")]
+mod offline;
 mod report;
+mod times;
 
 use std::io::{self, IsTerminal as _};
 
 use ferrod_client::{Client, KeyRange};
-use ferrod_undo::{History, Keys, LostLeases, Past, Plan, Writer};
+use ferrod_undo::{ClusterPast, Keys, LostLeases, Past, Plan, Writer};
 
 use super::bytes;
 use crate::cli::Undo;
 use crate::interrupt::Interrupt;
-use crate::session::{Session, Timeout};
+use crate::session::{Session, Settings};
 use crate::terminal::read_line;
 use crate::{Error, Terminal};
 use report::{Progress, Tally};
@@ -38,11 +39,12 @@ struct Moment {
 pub(super) async fn run(args: Undo, session: &mut Session<'_, '_>) -> Result<(), Error> {
     let keys = keys(&args, session)?;
     check_flags(&args, session)?;
-    let (client, _) = session.client(Timeout::FlagOrEnvironment).await?;
+    let settings = session.settings(&[])?.discovered().await?;
+    let client = settings.client(Some(settings.timeout)).await?;
     let terminal = &mut *session.terminal;
     let mut interrupt = Interrupt::new()?;
     let agreed = tokio::select! {
-        agreed = agree(&args, &keys, &client, terminal) => agreed?,
+        agreed = agree(&args, &keys, &settings, &client, terminal) => agreed?,
         () = interrupt.received() => {
             terminal.complain("\n")?;
             return Err(Error::Interrupted("interrupted; nothing was written".into()));
@@ -100,11 +102,6 @@ fn check_flags(args: &Undo, session: &Session<'_, '_>) -> Result<(), Error> {
         (None, None) => return refuse("undo needs --to-revision or --to-time"),
         (Some(_), Some(_)) => return refuse("--to-revision and --to-time exclude each other"),
         (Some(..1), None) => return refuse("--to-revision must be at least 1"),
-        (None, Some(_)) if args.from.is_none() => {
-            return refuse(
-                "the history of a cluster has no times: use --to-revision, or name a continuous backup with --from",
-            );
-        }
         _ => {}
     }
     let mut given = BACKUP_FLAGS.iter().filter(|it| session.line.has_flag(it));
@@ -122,19 +119,23 @@ fn check_flags(args: &Undo, session: &Session<'_, '_>) -> Result<(), Error> {
 async fn agree(
     args: &Undo,
     keys: &Keys,
+    settings: &Settings,
     client: &Client,
     terminal: &mut Terminal<'_>,
 ) -> Result<Option<(Plan, Moment)>, Error> {
     let (mut plan, moment) = match &args.from {
         Some(url) => {
             let cluster = cluster_id(client).await?;
-            let (mut past, moment) = from_backup::open(url, args, cluster, terminal)?;
+            let (mut past, moment) = offline::open_backup(url, args, cluster, terminal)?;
             let plan = compare(client, keys, &mut past, args.lost_leases, terminal);
             (plan.await?, moment)
         }
         None => {
-            let revision = args.moment.to_revision.unwrap_or_default();
-            let mut past = History::new(client, revision).map_err(explained)?;
+            let revision = match &args.moment.to_time {
+                Some(time) => times::revision_at(offline::unix_micros(time)?, settings).await?,
+                None => args.moment.to_revision.unwrap_or_default(),
+            };
+            let mut past = ClusterPast::new(client, revision).map_err(explained)?;
             let plan = compare(client, keys, &mut past, args.lost_leases, terminal);
             let moment = Moment {
                 revision,

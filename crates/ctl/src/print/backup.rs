@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use ferrod_archive::Window;
+use ferrod_archive::BackupWindow;
 use ferrod_gotext::format_size;
 use serde::Serialize;
 
@@ -29,7 +29,7 @@ struct Row {
 }
 
 impl BackupWindows {
-    pub(crate) fn add(&mut self, window: &Window) {
+    pub(crate) fn add(&mut self, window: &BackupWindow) {
         let (first, last) = (window.first(), window.last());
         let files = window.full_backups().iter().chain(window.logs());
         self.windows.push(Row {

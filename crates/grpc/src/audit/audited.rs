@@ -10,7 +10,7 @@ use ferrod_proto::etcdserverpb::downgrade_request::DowngradeAction;
 use ferrod_proto::etcdserverpb::request_op::Request as Op;
 use ferrod_proto::etcdserverpb::*;
 use ferrod_proto::health::{HealthCheckRequest, HealthListRequest};
-use ferrod_proto::usage::UsageRequest;
+use ferrod_proto::usage::{RevisionAtRequest, UsageRequest};
 use ferrod_proto::v3electionpb::{
     CampaignRequest, LeaderKey, LeaderRequest, ProclaimRequest, ResignRequest,
 };
@@ -59,6 +59,7 @@ audited! {
     MemberPromoteRequest: ; id,
     StatusRequest: ,
     UsageRequest: prefix,
+    RevisionAtRequest: unix_micros,
     DefragmentRequest: ,
     HashRequest: ,
     HashKvRequest: revision,

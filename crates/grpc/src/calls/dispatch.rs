@@ -32,7 +32,7 @@ use super::reply::{self, ReplyBody};
 use super::request_body::RequestBody;
 use super::{
     auth, cluster, compression, concurrency, downgrade, health, kv, lease, long_txn, maintenance,
-    range_stream, snapshot, status, usage, watch,
+    range_stream, snapshot, status, timeline, usage, watch,
 };
 use crate::audit::{Audited, AuditedCall};
 use crate::limits::connection::ConnectionLimits;
@@ -72,14 +72,17 @@ pub(crate) fn answer_with(
     let (rpc, kind) = match Rpc::from_path(path) {
         Some(rpc) => (rpc, CallKind::Plain),
         None if path == USAGE_PATH => (Rpc::Status, CallKind::Usage),
+        None if path == TIMELINE_PATH => (Rpc::Status, CallKind::Timeline),
         None => return Either::Left(ready(reply::error(&unknown(path)))),
     };
     let answered = call(worker, limits, rpc, common_name, headers, body, kind);
     Either::Right(answered)
 }
 
-/// The path of ferrod's own method.
+/// The path of ferrod's own method for sizes and callers.
 pub const USAGE_PATH: &str = "/ferrod.usage.v1.Usage/Report";
+/// The path of ferrod's own method for the revision at a time.
+pub const TIMELINE_PATH: &str = "/ferrod.usage.v1.Timeline/RevisionAt";
 
 /// What is special about a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,6 +92,8 @@ pub(super) enum CallKind {
     Tentative,
     /// The method at [`USAGE_PATH`]. It is admitted and recorded as [`Rpc::Status`].
     Usage,
+    /// The same for [`TIMELINE_PATH`].
+    Timeline,
 }
 
 /// Answers a call from the network or from this process.
@@ -448,6 +453,9 @@ async fn route(call: &Call, body: &mut RequestBody) -> Answered {
         Rpc::MemberPromote => call.unary(body, cluster::member_promote).await,
         Rpc::Alarm => call.unary(body, maintenance::alarm).await,
         Rpc::Status if call.kind == CallKind::Usage => call.unary(body, usage::report).await,
+        Rpc::Status if call.kind == CallKind::Timeline => {
+            call.unary(body, timeline::revision_at).await
+        }
         Rpc::Status => call.unary(body, maintenance::status).await,
         Rpc::Defragment => call.unary(body, maintenance::defragment).await,
         Rpc::Hash => call.unary(body, maintenance::hash).await,

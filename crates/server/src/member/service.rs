@@ -27,7 +27,7 @@ use crate::dashboard;
 use crate::error::Error;
 use crate::http_api::HttpState;
 use crate::serve::Runtimes;
-use ferrod_backup::{Destination, HeldCalls, Shipping};
+use ferrod_backup::{BackupDestination, HeldCalls, Shipping};
 use ferrod_engine::corruption_check::{self, CorruptionChecker, SummaryComparison};
 use ferrod_grpc::internal::LongReads;
 use ferrod_grpc::internal::Worker;
@@ -77,7 +77,14 @@ impl<'m> RunningMember<'m> {
             ahead,
         ));
         let http = Arc::new(HttpState::new(config, opened.engine.clock.wall()));
-        let mut upkeep = upkeep::start(&opened.engine, &checker, &http.history, config, inboxes);
+        let mut upkeep = upkeep::start(
+            &opened.engine,
+            &opened.services,
+            &checker,
+            &http.history,
+            config,
+            inboxes,
+        );
         let handshakes = listeners.peer_handshakes();
         let peers = opened.talk(listeners.take_peer(), handshakes)?;
         let hasten = election::hasten_first(
@@ -123,7 +130,7 @@ impl<'m> RunningMember<'m> {
     pub(super) async fn serve(
         &mut self,
         host: &mut Host,
-        destination: Option<Destination>,
+        destination: Option<BackupDestination>,
     ) -> Result<Option<Ended>, Error> {
         let engine = &self.opened.engine;
         engine

@@ -22,7 +22,7 @@ use crate::dashboard;
 use crate::http_history::HttpHistory;
 use ferrod_engine::corruption_check::{self, CorruptionChecker};
 use ferrod_engine::{Engine, ForwardedRenewal, database, forward_renewals};
-use ferrod_grpc::internal::CallCredentials;
+use ferrod_grpc::internal::{CallCredentials, CallServices};
 use ferrod_grpc::internal::{SpanQueue, export_spans};
 
 /// Precision of the timeouts of requests.
@@ -43,6 +43,7 @@ pub(super) struct Inboxes {
 /// Starts all tasks, which run until the set is dropped.
 pub(super) fn start(
     engine: &Arc<Engine>,
+    services: &Arc<CallServices>,
     checker: &Arc<CorruptionChecker>,
     history: &Arc<HttpHistory>,
     config: &Config,
@@ -66,6 +67,7 @@ pub(super) fn start(
     let has_retention = !matches!(config.compaction.auto, AutoCompaction::Off);
     tasks.spawn(http_compaction::run(engine.clone(), history.clone(), has_retention).boxed());
     tasks.spawn(http_compaction::keep_names(history.clone(), config.member_dir()).boxed());
+    tasks.spawn(note_revisions(engine.clone(), services.clone()).boxed());
     tasks.spawn(tokens::run(engine.clone()).boxed());
     tasks.spawn(ferrod_backup::run(engine.clone(), config.backups.clone()).boxed());
     tasks.spawn(corruption_check::compare(checker.clone(), config.checks).boxed());
@@ -93,6 +95,10 @@ async fn watch_descriptors() {
             tracing::warn!(used, limit, "80% of file descriptors are used");
         }
     }
+}
+
+async fn note_revisions(engine: Arc<Engine>, services: Arc<CallServices>) {
+    services.revision_times.keep(&engine).await;
 }
 
 async fn end_waits(engine: Arc<Engine>) {

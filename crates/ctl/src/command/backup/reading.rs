@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ferrod_archive::{Access, Archive, Target};
+use ferrod_archive::{Archive, BucketAccess, Target};
 use ferrod_datadir::tool_backend_options;
 use ferrod_env::{Clock as _, RealClock};
 use ferrod_mvcc::backend::{Backend, Lmdb};
-use ferrod_replay::{Replay, Source};
+use ferrod_replay::{ClusterBackup, Replay};
 use jiff::Zoned;
 use tempfile::TempDir;
 
@@ -17,7 +17,7 @@ use crate::{Error, Terminal};
 
 /// Checks the flags, and sends no request yet.
 pub(super) fn open(url: &str, flags: &BucketFlags) -> Result<Archive, Error> {
-    let mut access = Access::new(url);
+    let mut access = BucketAccess::new(url);
     access.endpoint.clone_from(&flags.backup_endpoint);
     access.ca_file = flags.backup_ca_file.as_ref().map(PathBuf::from);
     access.key_file = flags.backup_key_file.as_ref().map(PathBuf::from);
@@ -91,7 +91,7 @@ impl<'f> Reading<'f> {
         terminal: &mut Terminal<'_>,
     ) -> Result<Replay, Error> {
         terminal.announce("listing the files of the backup")?;
-        let source = Source::new(self.archive.clone(), self.cluster()?, self.generation);
+        let source = ClusterBackup::new(self.archive.clone(), self.cluster()?, self.generation);
         // The size is known with the first report.
         let (mut idle, mut progress) = (Some(&mut *terminal), None);
         let replay = Replay::to(source, self.target, database, &mut |done, total| {

@@ -17,6 +17,8 @@ use crate::{Error, Terminal};
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 /// Without an error, the position is logged once in so many intervals.
 const INTERVALS_PER_LINE: u64 = 60;
+/// All generations are compared once in so many, and at the end. That lists the log of a day.
+const INTERVALS_PER_COMPARISON: u64 = 600;
 
 pub(super) fn run(args: &BackupRestore, terminal: &mut Terminal<'_>) -> Result<(), Error> {
     let [url] = args.words.as_slice() else {
@@ -105,13 +107,14 @@ fn follow(
     let (mut reported, mut logged) = (None, (replay.generation(), replay.moment()));
     for count in 1_u64.. {
         let is_last = signals.wait(FOLLOW_INTERVAL);
+        let is_due = count.is_multiple_of(INTERVALS_PER_LINE);
         let behind;
-        (replay, behind) = replay.catch_up()?;
+        (replay, behind) =
+            replay.catch_up(is_last || count.is_multiple_of(INTERVALS_PER_COMPARISON))?;
         // The same failure has other times and names in each try.
         let kind = behind.as_ref().map(std::mem::discriminant);
         let is_news =
             std::mem::replace(&mut reported, kind) != kind || replay.generation() != logged.0;
-        let is_due = count.is_multiple_of(INTERVALS_PER_LINE);
         match behind {
             Some(error) if is_news || is_due || is_last => {
                 say(format!(

@@ -1,7 +1,7 @@
 //! What `undo` prints. Keys are quoted, and values are never shown.
 
 use ferrod_gotext::quote;
-use ferrod_undo::{Action, Change, Outcome, Plan};
+use ferrod_undo::{KeyOutcome, KeyUndo, Plan, UndoAction};
 
 use super::{Moment, explained};
 use crate::{Error, Terminal};
@@ -30,13 +30,13 @@ pub(super) async fn plan(
     for change in plan.changes().map_err(explained)?.take(limit) {
         let change = change.map_err(explained)?;
         let verb = match change.action() {
-            Action::Restore => "restore",
-            Action::Revert => "revert",
-            Action::Delete => "delete",
-            Action::Skip => "skip",
+            UndoAction::Restore => "restore",
+            UndoAction::Revert => "revert",
+            UndoAction::Delete => "delete",
+            UndoAction::Skip => "skip",
         };
         let remark = match change.action() {
-            Action::Skip => " (its lease is gone)",
+            UndoAction::Skip => " (its lease is gone)",
             _ if change.is_detached() => " (without its lease, which is gone)",
             _ => "",
         };
@@ -97,26 +97,26 @@ impl Tally {
     }
 
     /// Counts a change. Returns a line about it if it did not go as planned.
-    pub(super) fn add(&mut self, change: &Change, outcome: Outcome) -> Option<String> {
+    pub(super) fn add(&mut self, change: &KeyUndo, outcome: KeyOutcome) -> Option<String> {
         let (count, surprise) = match outcome {
-            Outcome::Done => (&mut self.written, None),
-            Outcome::Detached => (&mut self.written, Some(("detached", "its lease has ended"))),
-            Outcome::LeaseEnded => (
+            KeyOutcome::Done => (&mut self.written, None),
+            KeyOutcome::Detached => (&mut self.written, Some(("detached", "its lease has ended"))),
+            KeyOutcome::LeaseEnded => (
                 &mut self.lease_gone,
                 Some(("skipped", "its lease has ended")),
             ),
-            Outcome::ChangedMeanwhile => (
+            KeyOutcome::ChangedMeanwhile => (
                 &mut self.changed,
                 Some(("skipped", "changed after the comparison")),
             ),
-            Outcome::TooLarge => (
+            KeyOutcome::TooLarge => (
                 &mut self.too_large,
                 Some(("skipped", "too large for a transaction")),
             ),
         };
         *count += 1;
         self.settled += 1;
-        let is_written = matches!(outcome, Outcome::Done | Outcome::Detached);
+        let is_written = matches!(outcome, KeyOutcome::Done | KeyOutcome::Detached);
         self.detached += u64::from(is_written && change.is_detached());
         surprise.map(|(verb, reason)| format!("{verb} {} ({reason})", quote(change.key())))
     }

@@ -1,16 +1,25 @@
-//! A continuous backup as the past of an undo.
+//! What `undo` needs the feature `offline` for: a continuous backup as its past, and times.
 
 use ferrod_client::KeyRange;
 use ferrod_client::proto::KeyValue;
+use ferrod_env::{Clock as _, RealClock};
 use ferrod_undo::Past;
+use jiff::Zoned;
 
 use super::Moment;
 use crate::cli::Undo;
 use crate::command::backup::BackupPast;
 use crate::{Error, Terminal};
 
+/// Reads a time as people write it, and returns its microseconds since 1970.
+pub(super) fn unix_micros(text: &str) -> Result<i64, Error> {
+    let now = Zoned::try_from(RealClock::new().wall());
+    let now = now.map_err(|error| Error::Failed(format!("read the clock: {error}")))?;
+    Ok(ferrod_archive::parse_time(text, &now)?.as_microsecond())
+}
+
 /// Replays the backup of a cluster up to the moment of the flags. Blocks.
-pub(super) fn open(
+pub(super) fn open_backup(
     url: &str,
     args: &Undo,
     cluster: u64,
