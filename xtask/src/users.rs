@@ -15,6 +15,7 @@ use crate::{e2e, shell};
 pub(crate) const SOFTWARE: &[(&str, &[Tool])] = &[
     ("chart", &[Tool::Kubernetes, Tool::Helm, Tool::CertManager]),
     ("kubernetes", &[Tool::Etcd36, Tool::Kubernetes, Tool::Kwok]),
+    ("kubernetes-backup", &[Tool::Kubernetes, Tool::Kwok]),
     ("kubernetes-nodes", &[Tool::Kubernetes, Tool::Kwok]),
     ("rook", &[Tool::Kubernetes, Tool::Rook]),
     ("coredns", &[Tool::Coredns]),

@@ -163,7 +163,7 @@ mod tests {
     fn the_plans_cover_all_possible_pairs() {
         let mut covered = BTreeSet::new();
         let operations: Vec<_> = Operation::all().collect();
-        for seed in 1..=60 {
+        for seed in 1..=80 {
             assert!(operation::is_possible(&operation::plan(
                 &operations,
                 seed,

@@ -41,7 +41,9 @@ pub enum Software {
     Chart,
     /// A control plane with simulated nodes
     Kubernetes,
-    /// The same with thousands of nodes, on one member
+    /// The same with a continuous backup, from which a namespace and then all members return
+    KubernetesBackup,
+    /// A control plane with thousands of nodes, on one member
     KubernetesNodes,
     /// Custom resources of the storage operator Rook
     Rook,
@@ -62,13 +64,18 @@ pub enum Software {
 pub fn run(options: &Options) -> Result<()> {
     match options.software {
         // The programs of Kubernetes listen on fixed ports.
-        Software::Chart | Software::Kubernetes | Software::KubernetesNodes | Software::Rook
+        Software::Chart
+        | Software::Kubernetes
+        | Software::KubernetesBackup
+        | Software::KubernetesNodes
+        | Software::Rook
             if !options.is_alone =>
         {
             run_alone()
         }
         Software::Chart => chart::run(),
         Software::Kubernetes => kubernetes::run(),
+        Software::KubernetesBackup => kubernetes::run_with_backup(),
         Software::KubernetesNodes => kubernetes::run_many_nodes(options.nodes),
         Software::Rook => rook::run(),
         Software::Coredns => coredns::run(),

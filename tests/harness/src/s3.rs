@@ -30,6 +30,8 @@ fn env(endpoint: &str) -> Vec<(String, String)> {
         ("AWS_SECRET_ACCESS_KEY", SECRET_KEY),
         ("AWS_REGION", "us-east-1"),
         ("AWS_ENDPOINT_URL", endpoint),
+        // It would win if the tests had inherited it.
+        ("AWS_ENDPOINT_URL_S3", endpoint),
         ("NO_PROXY", "127.0.0.1"),
     ];
     let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());

@@ -58,6 +58,17 @@ const END_TO_END: &[(&str, &[EndToEnd])] = &[
             ("kills while shrinking", "shrink-kills"),
         ],
     ),
+    (
+        "bucket",
+        &[
+            ("any revision on S3", "any-revision --large --seeds=24"),
+            (
+                "any revision in files",
+                "any-revision --storage=file --seed=101 --seeds=12",
+            ),
+            ("undo", "undo"),
+        ],
+    ),
     ("kills", &[("kills", "crash --rounds=3000")]),
     (
         "cluster",
@@ -109,7 +120,15 @@ const MIXED: &[EndToEnd] = &[
 const MIXED_JUDGES: EndToEnd = ("judges of mixed versions", "judges");
 
 /// The parts whose one suite needs a tool that the others do not.
-const WITH_TOOL: [(&str, &str, EndToEnd); 3] = [
+const WITH_TOOL: [(&str, &str, EndToEnd); 4] = [
+    (
+        "bucket-seaweedfs",
+        "seaweedfs",
+        (
+            "any revision on SeaweedFS",
+            "any-revision --storage=seaweedfs --large --seed=201 --seeds=12",
+        ),
+    ),
     ("life-cycle", "released", ("life cycle", "life-cycle")),
     ("upgrade", "released", ("rolling upgrade", "upgrade")),
     ("v2", "etcd-3.4", ("beside etcd 3.4", "beside-v2 --seeds=8")),

@@ -4,12 +4,13 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use ferrod_harness::not_judged;
+use ferrod_tests::continuous_backup::any_revision;
 use ferrod_tests::released;
 use ferrod_tests::{
     amplification, backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage,
     dashboard, differential, directories, discovery, drill, failover, from_etcd, gateway, in_place,
     interop, judges, kubernetes, life_cycle, manual, members, mixed, neighbours, operation, pods,
-    proxies, same_log, script, tls, upgrade, upkeep, users,
+    proxies, same_log, script, tls, undo, upgrade, upkeep, users,
 };
 
 /// Whole processes against real etcd and real clients.
@@ -39,6 +40,10 @@ enum Suite {
     Drill(drill::Options),
     /// Real etcd restores the backups of ferrod and serves the same data
     Backups(backups::Options),
+    /// Random histories are shipped to a bucket, and any revision comes back, in ferrod and in etcd
+    AnyRevision(any_revision::Options),
+    /// ferroctl undo sets keys back on ferrod and on the real etcd, up to a million
+    Undo(undo::Options),
     /// Hostile bytes, wrong flags, damaged files, a full disk
     BadInput(bad_input::Options),
     /// No request costs much more than its size and the data that it asks for
@@ -133,6 +138,8 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::ShrinkKills => crash::shrink::run(),
         Suite::Cluster(options) => cluster::run(&options),
         Suite::Backups(options) => backups::run(&options),
+        Suite::AnyRevision(options) => any_revision::run(&options),
+        Suite::Undo(options) => undo::run(&options),
         Suite::Drill(options) => drill::run(&options),
         Suite::Fill(options) => kubernetes::run(&options),
         Suite::BadInput(options) => bad_input::run(&options),

@@ -129,6 +129,19 @@ impl Model {
         lease: i64,
     ) -> Result<()> {
         self.revision += 1;
+        self.note_put(key.clone(), value.clone(), lease);
+        client
+            .put_request(PutRequest {
+                key,
+                value,
+                lease,
+                ..PutRequest::default()
+            })
+            .await?;
+        Ok(())
+    }
+
+    fn note_put(&mut self, key: Bytes, value: Bytes, lease: i64) {
         let before = self.keys.get(&key);
         let row = KeyValue {
             key: key.clone(),
@@ -139,17 +152,7 @@ impl Model {
             lease,
         };
         self.keys.insert(key.clone(), row);
-        self.history
-            .push((self.revision, key.clone(), Some(value.clone())));
-        client
-            .put_request(PutRequest {
-                key,
-                value,
-                lease,
-                ..PutRequest::default()
-            })
-            .await?;
-        Ok(())
+        self.history.push((self.revision, key, Some(value)));
     }
 
     async fn delete(&mut self, client: &Client, key: Bytes) -> Result<()> {
@@ -207,6 +210,49 @@ impl Model {
         self.put(client, key, None).await.map(drop)
     }
 
+    /// The flag with which ferroctl has all rights, if it needs one.
+    pub(super) fn user_flag(&self) -> Option<String> {
+        self.has_auth
+            .then(|| format!("--user={ROOT}:{}", password_of(ROOT)))
+    }
+
+    /// Adds what an undo must have done: one event for each key that differs from the past, unless
+    /// its lease is gone. Only their order and their revisions are taken from the cluster.
+    pub(super) async fn follow_undo(
+        &mut self,
+        client: &Client,
+        past: &Model,
+        prefix: &str,
+    ) -> Result<()> {
+        let content = |model: &Model, key: &Bytes| {
+            let row = model.keys.get(key)?;
+            Some((row.value.clone(), row.lease))
+        };
+        let keys = past.keys.keys().chain(self.keys.keys());
+        let mut due: BTreeMap<_, _> = keys.map(|key| (key.clone(), content(past, key))).collect();
+        due.retain(|key, then| {
+            let lease = then.as_ref().map_or(0, |(_, lease)| *lease);
+            key.starts_with(prefix.as_bytes())
+                && *then != content(self, key)
+                && (lease == 0 || self.leases.contains(&lease))
+        });
+        let header = client.get(KeyRange::single("any")).await?.header;
+        let end = header.context("an answer has a header")?.revision;
+        for (revision, key, _) in changes_between(client, self.revision + 1, end).await? {
+            self.revision = revision;
+            let then = due.remove(&key);
+            match then.with_context(|| format!("the undo has written {key:?}"))? {
+                Some((value, lease)) => self.note_put(key, value, lease),
+                None => {
+                    self.keys.remove(&key);
+                    self.history.push((revision, key, None));
+                }
+            }
+        }
+        ensure!(due.is_empty(), "the undo has left out {:?}", due.keys());
+        Ok(())
+    }
+
     /// Compacts the whole history.
     pub(super) async fn compact(&mut self, client: &Client) -> Result<()> {
         self.history.clear();
@@ -243,12 +289,10 @@ impl Model {
             all.header.map(|header| header.revision),
             Some(self.revision),
         )?;
-        let history = tokio::time::timeout(PATIENCE, self.history_of(&client)).await;
-        same(
-            "history",
-            &history.context("the history ends early")??,
-            &self.history,
-        )?;
+        if let Some((first, ..)) = self.history.first() {
+            let history = changes_between(&client, *first, self.revision).await?;
+            same("history", &history, &self.history)?;
+        }
         let leases = client.lease_list().await?.leases;
         same(
             "leases",
@@ -310,23 +354,6 @@ impl Model {
         )
     }
 
-    async fn history_of(&self, client: &Client) -> Result<Vec<Change>> {
-        let Some((first, ..)) = self.history.first() else {
-            return Ok(Vec::new());
-        };
-        let mut watcher = Model::watch_from(client, *first);
-        let mut history: Vec<Change> = Vec::new();
-        while history
-            .last()
-            .is_none_or(|(last, ..)| *last < self.revision)
-        {
-            history.extend(changes_in(
-                watcher.next().await.context("the watch has ended")??,
-            )?);
-        }
-        Ok(history)
-    }
-
     /// Watches all keys.
     pub(super) fn watch_from(client: &Client, start_revision: i64) -> Watcher {
         let (key, range_end) = KeyRange::all().into_parts();
@@ -337,6 +364,18 @@ impl Model {
             ..WatchCreateRequest::default()
         })
     }
+}
+
+/// The changes of these revisions, and of all between them.
+async fn changes_between(client: &Client, first: i64, last: i64) -> Result<Vec<Change>> {
+    let mut watcher = Model::watch_from(client, first);
+    let mut changes: Vec<Change> = Vec::new();
+    while changes.last().map_or(first - 1, |(revision, ..)| *revision) < last {
+        let next = tokio::time::timeout(PATIENCE, watcher.next()).await;
+        let next = next.context("the history ends early")?;
+        changes.extend(changes_in(next.context("the watch has ended")??)?);
+    }
+    Ok(changes)
 }
 
 pub(super) fn changes_in(response: WatchResponse) -> Result<Vec<Change>> {

@@ -25,13 +25,24 @@ pub enum Operation {
     /// Gives up the cluster, lets three members of the last release serve the backup, and upgrades
     /// them one by one. Half of the time a flag then holds the level.
     Upgrade,
+    /// The members restart one by one, and ship their log to a bucket. So do all later clusters.
+    BucketOn,
+    /// The members restart one by one without the bucket.
+    BucketOff,
+    /// Gives up the cluster, and restores one of its moments from the bucket on three members.
+    RestoreFromBucket,
+    /// Makes trial restores from the bucket.
+    VerifyBucket,
+    /// Keys change, and are set back from the history or from the bucket.
+    Undo,
     /// Adds a voter.
     AddVoter,
     /// Adds a learner, and promotes it.
     AddLearner,
-    /// A member is converted to etcd and back, with a kill in each conversion.
+    /// A member is converted to etcd and back, with a kill in each conversion. While it leads, keys
+    /// are set back, and the bucket is verified.
     EtcdInPlace,
-    /// An etcd joins, leads, and is removed.
+    /// An etcd joins, leads in the same way, and is removed.
     EtcdJoins,
     /// Removes a member that runs.
     Remove,
@@ -82,6 +93,7 @@ pub(super) struct Shape {
     pub(super) members: usize,
     has_auth: bool,
     backup_has_auth: bool,
+    has_bucket: bool,
 }
 
 /// Two operations, of which the second has followed the first at once.
@@ -106,12 +118,33 @@ impl Operation {
                 | O::RestoreUnequally
                 | O::Migrate
                 | O::Upgrade
+                | O::RestoreFromBucket
+                | O::Undo
                 | O::EtcdInPlace
                 | O::EtcdJoins
                 | O::ForceNewCluster
                 | O::Shrink
                 | O::AuthOn
                 | O::AuthOff
+        )
+    }
+
+    /// Whether the continuous backup may need a new generation: the cluster is another one, no member
+    /// has shipped for a while, or the member that is to ship may have begun with a snapshot.
+    pub(super) fn may_break_the_log(self) -> bool {
+        use Operation as O;
+        matches!(
+            self,
+            O::RestoreOnOne
+                | O::RestoreOnAll
+                | O::RestoreUnequally
+                | O::RestoreFromBucket
+                | O::Migrate
+                | O::Upgrade
+                | O::ForceNewCluster
+                | O::BucketOn
+                | O::BucketOff
+                | O::EtcdInPlace
         )
     }
 }
@@ -121,6 +154,7 @@ impl Shape {
         members: 3,
         has_auth: false,
         backup_has_auth: false,
+        has_bucket: false,
     };
 
     /// The shape after an operation; `None` if that is not possible.
@@ -138,6 +172,12 @@ impl Shape {
             }),
             O::RestoreOnOne => Some(restored(1)),
             O::RestoreOnAll | O::RestoreUnequally | O::Migrate | O::Upgrade => Some(restored(3)),
+            O::BucketOn | O::BucketOff => {
+                let has_bucket = operation == O::BucketOn;
+                (has_bucket != self.has_bucket).then_some(Shape { has_bucket, ..self })
+            }
+            O::RestoreFromBucket => self.has_bucket.then(|| with(3)),
+            O::VerifyBucket => self.has_bucket.then_some(self),
             O::AddVoter | O::AddLearner => {
                 (self.members < MEMBERS_MAX).then(|| with(self.members + 1))
             }
@@ -148,7 +188,7 @@ impl Shape {
                 (self.members >= 3).then_some(self)
             }
             O::Kill | O::KillAll | O::Restart | O::Compact | O::Defragment => Some(self),
-            O::FullDisk | O::NewCertificates | O::Shrink => Some(self),
+            O::FullDisk | O::NewCertificates | O::Shrink | O::Undo => Some(self),
             O::EtcdInPlace | O::EtcdJoins => Some(self),
             O::ResetConnections => (self.members > 1).then_some(self),
             O::AuthOn => (!self.has_auth).then_some(Shape {

@@ -1,5 +1,6 @@
 //! Carries out operations on real processes.
 
+mod continuous_backup;
 mod etcd_members;
 mod full_disk;
 mod other_programs;
@@ -19,9 +20,11 @@ use super::bystanders::Bystanders;
 use super::certificates::PeerCertificates;
 use super::model::Model;
 use super::operation::{Operation, Step};
+use continuous_backup::ContinuousBackup;
 
 /// A cluster, what it must contain, and its latest backup.
 pub(super) struct Operator {
+    /// With the flags that etcd and earlier releases take too.
     pub(super) program: Program,
     folder: PathBuf,
     certificates: PeerCertificates,
@@ -29,6 +32,7 @@ pub(super) struct Operator {
     pub(super) model: Model,
     /// The model at the time of the backup.
     saved: Model,
+    continuous: ContinuousBackup,
     restores_count: usize,
     /// Whether a flag holds the level of the cluster.
     is_held: bool,
@@ -60,6 +64,7 @@ impl Operator {
             cluster,
             saved: model.clone(),
             model,
+            continuous: ContinuousBackup::default(),
             restores_count: 0,
             is_held: false,
         };
@@ -71,6 +76,7 @@ impl Operator {
     /// Carries out an operation, writes, and compares each member with the model.
     pub(super) async fn take(&mut self, step: Step) -> Result<()> {
         let member = usize::from(step.choice) % self.cluster.members().len();
+        let generation = self.generation().await?;
         let bystanders = match step.operation.has_bystanders() {
             true => Some(self.begin_bystanders().await?),
             false => None,
@@ -79,7 +85,14 @@ impl Operator {
         if let Some(bystanders) = bystanders {
             self.end_bystanders(bystanders).await?;
         }
-        self.write_and_check(step.choice).await
+        self.wait_for_bucket().await?;
+        self.write_and_check(step.choice).await?;
+        self.note_moment().await?;
+        ensure!(
+            step.operation.may_break_the_log() || self.generation().await? == generation,
+            "the continuous backup has begun a new generation"
+        );
+        Ok(())
     }
 
     async fn begin_bystanders(&self) -> Result<Bystanders> {
@@ -133,6 +146,11 @@ impl Operator {
             Operation::RestoreUnequally => self.restore_unequally(step.choice).await,
             Operation::Migrate => self.migrate().await,
             Operation::Upgrade => self.upgrade(step.choice).await,
+            Operation::BucketOn => self.set_shipping(true, step.choice).await,
+            Operation::BucketOff => self.set_shipping(false, step.choice).await,
+            Operation::RestoreFromBucket => self.restore_from_bucket(step.choice).await,
+            Operation::VerifyBucket => self.verify_bucket(step.choice).await,
+            Operation::Undo => self.undo(member, step.choice).await,
             Operation::FullDisk => self.fill_disk(member).await,
             Operation::ResetConnections => {
                 self.cluster.reset_connections();
@@ -177,6 +195,8 @@ impl Operator {
                 self.model.compact(&client).await
             }
             Operation::AuthOn | Operation::AuthOff => {
+                // The plan counts on authentication as it is now.
+                self.continuous.forget_moments();
                 let client = self.client(member).await?;
                 self.model
                     .set_auth(&client, step.operation == Operation::AuthOn)
@@ -249,10 +269,11 @@ impl Operator {
     fn give_up_cluster(&mut self, members: usize) -> Result<()> {
         self.restores_count += 1;
         self.is_held = false;
+        self.continuous.forget_moments();
         let folder = self
             .folder
             .join(format!("restored-{}", self.restores_count));
-        self.cluster = Cluster::new(self.program.clone(), &folder, members)?;
+        self.cluster = Cluster::new(self.ferrod(), &folder, members)?;
         self.model = self.saved.clone();
         Ok(())
     }
@@ -314,7 +335,7 @@ impl Operator {
             .member_add(vec![self.cluster.setup(new).advertised_url()], is_learner)
             .await?;
         let id = added.member.context("the new member")?.id;
-        if let Some(etcd) = etcd {
+        if etcd.is_some() {
             // It asks only one member, and ends if that one has not applied the addition yet.
             for member in 0..new {
                 self.client(member)
@@ -322,8 +343,9 @@ impl Operator {
                     .get(KeyRange::single("any"))
                     .await?;
             }
-            self.set_program(new, &etcd.flag("--initial-cluster-state=existing"));
         }
+        let program = etcd.unwrap_or_else(|| self.ferrod());
+        self.set_program(new, &program.flag("--initial-cluster-state=existing"));
         self.cluster.restart(new).await?;
         self.model
             .check_stranger(&self.cluster.setup(new).endpoint())

@@ -4,6 +4,7 @@
 //! members dies during a rollout. Then a cluster moves from etcd to ferrod and back, with all
 //! objects: a single member at rest, and three during rollouts.
 
+mod backup;
 mod changes;
 mod control_plane;
 mod machine;
@@ -23,6 +24,7 @@ use ferrod_harness::stored_data::StoredData;
 use ferrod_harness::{PATIENCE, run_test};
 use serde_json::Value;
 
+pub(super) use backup::run as run_with_backup;
 pub(crate) use changes::{Changes, Watch};
 pub(crate) use control_plane::ControlPlane;
 use machine::Machine;
@@ -64,14 +66,20 @@ pub(super) fn add_addresses() -> Result<()> {
 
 /// Starts three members, and prepares a control plane that keeps its objects there.
 pub(super) fn on_three_members(folder: &Path) -> Result<(Members, ControlPlane)> {
-    on_three_members_of(folder, Server::Ferrod)
+    on_three_members_of(folder, Server::Ferrod, "")
 }
 
-fn on_three_members_of(folder: &Path, server: Server) -> Result<(Members, ControlPlane)> {
+/// `more` are further lines for the settings of each member.
+fn on_three_members_of(
+    folder: &Path,
+    server: Server,
+    more: &str,
+) -> Result<(Members, ControlPlane)> {
     let [certificates, settings, external] =
         Page::read(PAGE)?.blocks("A new cluster with ferrod on machines of its own")?;
     let machine = Machine::new(folder.join("cp1"))?;
     machine.shell(&certificates)?;
+    let settings = settings.replace("\nEOF\n", &format!("\n{more}EOF\n"));
     let members = Members::start(folder, &machine, &settings, server)?;
     Ok((members, ControlPlane::new(machine, &external)?))
 }

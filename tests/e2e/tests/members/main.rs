@@ -5,12 +5,14 @@
 
 mod access;
 mod clusters;
+mod continuous_backup;
 mod durability;
 mod http;
 mod limits;
 mod programs;
 mod proxying;
 mod running;
+mod undo;
 
 const FERROD: &str = env!("CARGO_BIN_EXE_ferrod-under-test");
 const FERROCTL: &str = env!("CARGO_BIN_EXE_ferroctl-under-test");

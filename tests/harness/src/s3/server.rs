@@ -40,6 +40,8 @@ pub enum Condition {
     Full,
     /// Uploads and deletions get status 403.
     ReadOnly,
+    /// Deletions get status 403.
+    AppendOnly,
 }
 
 /// The requests that have arrived, whatever their answer was.
@@ -222,9 +224,8 @@ impl Shared {
             (Condition::Full, Kind::Put | Kind::Part) => {
                 (StatusCode::INSUFFICIENT_STORAGE, "StorageFull")
             }
-            (Condition::ReadOnly, Kind::Put | Kind::Part | Kind::Delete) => {
-                (StatusCode::FORBIDDEN, "AccessDenied")
-            }
+            (Condition::ReadOnly, Kind::Put | Kind::Part | Kind::Delete)
+            | (Condition::AppendOnly, Kind::Delete) => (StatusCode::FORBIDDEN, "AccessDenied"),
             _ => {
                 if let Condition::Slow(pause) = condition {
                     tokio::time::sleep(pause).await;

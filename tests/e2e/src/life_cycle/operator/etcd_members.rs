@@ -18,6 +18,9 @@ impl Operator {
     /// A member is converted to etcd and back. Both conversions are killed once.
     pub(super) async fn etcd_in_place(&mut self, member: usize, choice: u8) -> Result<()> {
         self.end_hold().await?;
+        // A member that is killed before its first flush cannot be converted. A backup flushes.
+        let mut backup = self.client(member).await?.snapshot().await?;
+        while backup.next().await?.is_some() {}
         let bystanders = self.begin_bystanders().await?;
         self.cluster.kill(member)?;
         let dir = self.cluster.setup(member).data_dir();
@@ -40,7 +43,7 @@ impl Operator {
 
         let bystanders = self.begin_bystanders().await?;
         self.cluster.kill(member)?;
-        self.set_program(member, &self.program.clone());
+        self.set_program(member, &self.ferrod());
         self.cluster.spawn(member)?;
         self.wait_into_conversion(member, choice).await;
         self.cluster.kill(member)?;
@@ -67,8 +70,9 @@ impl Operator {
     async fn end_hold(&mut self) -> Result<()> {
         if std::mem::take(&mut self.is_held) {
             self.cluster.kill_all()?;
+            let ferrod = self.ferrod();
             self.cluster
-                .configure(|_, setup| setup.program(self.program.clone()));
+                .configure(|_, setup| setup.program(ferrod.clone()));
             self.cluster.start_all().await?;
         }
         for member in self.cluster.members() {
@@ -97,10 +101,11 @@ impl Operator {
         tokio::time::sleep(Duration::from_micros(200) * choice.into()).await;
     }
 
-    /// Writes and compares while this member leads.
+    /// Writes, compares and uses the bucket while this etcd leads.
     async fn lead(&mut self, member: usize, choice: u8) -> Result<()> {
         self.move_leader(member).await?;
-        self.write_and_check(choice).await
+        self.write_and_check(choice).await?;
+        self.use_bucket_beside(member, choice).await
     }
 
     async fn move_leader(&mut self, to: usize) -> Result<()> {

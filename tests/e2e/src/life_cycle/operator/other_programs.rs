@@ -29,8 +29,9 @@ impl Operator {
                 "nothing keeps etcd out of a migrated directory"
             );
         }
+        let ferrod = self.ferrod();
         self.cluster
-            .configure(|_, setup| setup.program(self.program.clone()));
+            .configure(|_, setup| setup.program(ferrod.clone()));
         self.cluster.start_all().await
     }
 
@@ -42,8 +43,8 @@ impl Operator {
         let is_held = choice % 2 == 1;
         self.is_held = is_held;
         let program = match is_held {
-            true => self.program.clone().flag(HOLD),
-            false => self.program.clone(),
+            true => self.ferrod().flag(HOLD),
+            false => self.ferrod(),
         };
         for member in self.cluster.members() {
             self.replace_program(member, &program, choice).await?;

@@ -118,6 +118,27 @@ impl Members {
         Ok(())
     }
 
+    /// Kills all members, and removes their data.
+    pub(super) fn lose_all(&mut self) -> Result<()> {
+        self.services.fill_with(|| None);
+        for machine in &self.machines {
+            std::fs::remove_dir_all(machine.path("/var/lib/ferrod"))?;
+        }
+        Ok(())
+    }
+
+    /// Runs `ferroctl backup restore` with these words on each machine, and then starts the members.
+    pub(super) fn restore_all(&mut self, words: &str) -> Result<()> {
+        for machine in &self.machines {
+            machine.shell(&format!(
+                ". /etc/default/ferrod
+                ferroctl backup restore {words} --data-dir /var/lib/ferrod --name $ETCD_NAME \
+                --initial-cluster $ETCD_INITIAL_CLUSTER --initial-advertise-peer-urls $ETCD_INITIAL_ADVERTISE_PEER_URLS"
+            ))?;
+        }
+        (0..self.machines.len()).try_for_each(|member| self.restart(member))
+    }
+
     /// A client for each member.
     pub(super) async fn clients(&self, control_plane: &ControlPlane) -> Result<Vec<Client>> {
         let mut clients = Vec::new();

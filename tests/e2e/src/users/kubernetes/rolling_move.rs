@@ -15,7 +15,7 @@ use super::{
 const TTL: i64 = 10;
 
 pub(super) async fn run(folder: &Path) -> Result<()> {
-    let (mut members, mut control_plane) = on_three_members_of(folder, Server::Etcd36)?;
+    let (mut members, mut control_plane) = on_three_members_of(folder, Server::Etcd36, "")?;
     control_plane.start().await?;
     let kubectl = control_plane.kubectl().clone();
     start_pods(&control_plane)?;

@@ -1,0 +1,60 @@
+//! How files get to the bucket: in parts, and over TLS.
+
+use anyhow::{Context, Result, ensure};
+use ferrod_harness::certificates::Certificates;
+use ferrod_harness::{Cluster, Program, run_test};
+
+use super::bucket::Bucket;
+use super::{Programs, Storage, put_noise, read_data, settle, wait_for_metric, wait_shipped};
+
+/// Two parts of 8 MiB, and a small one.
+const LARGE_MIB: u64 = 17;
+
+/// A member that already has data begins to ship, so that all of them are in its full backup.
+///
+/// # Errors
+/// If that is not uploaded in parts, or cannot be restored.
+pub(super) fn a_large_backup_goes_in_parts(programs: Programs, storage: Storage) -> Result<()> {
+    run_test(async |folder| {
+        let bucket = programs.bucket(storage, folder)?.encrypted(folder)?;
+        let mut cluster = Cluster::start(programs.ferrod, &folder.join("source"), 1).await?;
+        let revision = put_noise(&cluster, LARGE_MIB, 1 << 20).await?;
+        cluster.stop(0).await?;
+        let program = bucket.program(Program::new(programs.ferrod));
+        cluster.configure(|_, setup| setup.program(program.clone()));
+        cluster.restart(0).await?;
+        wait_shipped(&cluster, revision).await?;
+        if storage == Storage::S3 {
+            let requests = bucket.s3()?.requests();
+            ensure!(requests.parts >= 2, "{requests:?}");
+        }
+        let data = read_data(&cluster, 0).await?;
+        programs.check_restore(&bucket, folder, &[], &data).await
+    })
+}
+
+/// The certificate of the bucket comes from a private CA.
+///
+/// # Errors
+/// If a program trusts it without `--backup-ca-file`, or does not with that flag.
+pub fn a_private_ca_must_be_named(programs: Programs) -> Result<()> {
+    run_test(async |folder| {
+        let certificates = Certificates::new()?;
+        let bucket = Bucket::over_tls(folder, programs.ferroctl, &certificates)?;
+        let program = bucket.program(Program::new(programs.ferrod));
+        let distrustful = Cluster::start(program, &folder.join("distrustful"), 1).await?;
+        wait_for_metric(&distrustful, "ferrod_backup_error", |errors| errors > 0.0).await?;
+        distrustful.wait_for_log(0, "certificate").await?;
+        drop(distrustful);
+        let refusal = bucket.windows().await.err().context("ferroctl trusts it")?;
+        ensure!(refusal.to_string().contains("certificate"), "{refusal}");
+        let requests = bucket.s3()?.requests();
+        ensure!(requests == Default::default(), "{requests:?}");
+
+        let ca_file = certificates.files.ca.display();
+        let bucket = bucket.flag(format!("--backup-ca-file={ca_file}"));
+        let cluster = programs.start(&bucket, folder, 1, &[]).await?;
+        let (_, data) = settle(&cluster).await?;
+        programs.check_restore(&bucket, folder, &[], &data).await
+    })
+}

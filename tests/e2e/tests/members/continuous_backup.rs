@@ -1,0 +1,125 @@
+//! The continuous backup to a directory, and to the small S3 server.
+
+use ferrod_harness::s3::Condition;
+use ferrod_tests::continuous_backup::{
+    Programs, accidents, credentials, generations, outages, retention, shipping, standby, transfers,
+};
+
+use crate::{FERROCTL, FERROD};
+
+fn programs() -> Programs<'static> {
+    Programs {
+        ferrod: FERROD.as_ref(),
+        ferroctl: FERROCTL.as_ref(),
+    }
+}
+
+#[test]
+fn an_idle_cluster_makes_no_requests() {
+    shipping::an_idle_cluster_makes_no_requests(programs()).unwrap();
+}
+
+/// covers: P-B-04
+#[test]
+fn steady_work_only_uploads() {
+    shipping::steady_work_only_uploads(programs()).unwrap();
+}
+
+/// covers: P-B-04, P-B-05
+#[test]
+fn killed_leaders_leave_no_gap_and_three_members_return() {
+    shipping::killed_leaders_leave_no_gap(programs()).unwrap();
+}
+
+/// covers: P-B-05
+#[test]
+fn a_killed_or_stopped_single_member_leaves_no_gap() {
+    shipping::a_single_member_leaves_no_gap(programs()).unwrap();
+}
+
+/// covers: P-B-06
+#[test]
+fn a_bucket_that_hangs_stops_no_write() {
+    outages::a_short_one_leaves_no_gap(programs(), Condition::Hanging, None).unwrap();
+}
+
+/// covers: P-B-06
+#[test]
+fn a_full_bucket_stops_no_write() {
+    outages::a_short_one_leaves_no_gap(programs(), Condition::Full, Some("refused")).unwrap();
+}
+
+#[test]
+fn a_bucket_that_denies_uploads_stops_no_write() {
+    outages::a_short_one_leaves_no_gap(programs(), Condition::ReadOnly, Some("denied")).unwrap();
+}
+
+/// covers: P-B-06
+#[test]
+fn a_bucket_that_is_away_stops_no_write() {
+    outages::a_short_one_leaves_no_gap(programs(), Condition::Away, Some("unreachable")).unwrap();
+}
+
+/// covers: P-B-06
+#[test]
+fn a_long_outage_is_reported_and_begins_a_new_window() {
+    outages::a_long_one_begins_a_new_window(programs()).unwrap();
+}
+
+/// covers: P-B-06
+#[test]
+fn old_files_are_removed_and_every_listed_revision_is_restored() {
+    retention::every_listed_revision_is_restored(programs()).unwrap();
+}
+
+#[test]
+fn a_failed_removal_is_repeated() {
+    retention::a_failed_removal_is_repeated(programs()).unwrap();
+}
+
+/// covers: P-B-05
+#[test]
+fn a_restored_cluster_begins_a_new_generation() {
+    generations::a_restore_begins_a_new_one(programs()).unwrap();
+}
+
+/// covers: P-B-05
+#[test]
+fn a_forced_cluster_begins_a_new_generation() {
+    generations::a_forced_cluster_begins_a_new_one(programs()).unwrap();
+}
+
+#[test]
+fn a_standby_follows_leaders_and_generations() {
+    standby::follows_leaders_and_generations(programs()).unwrap();
+}
+
+#[test]
+fn a_private_ca_must_be_named() {
+    transfers::a_private_ca_must_be_named(programs()).unwrap();
+}
+
+#[test]
+fn wrong_credentials_are_reported_and_no_secret_is_shown() {
+    credentials::wrong_ones_are_reported_and_not_shown(programs()).unwrap();
+}
+
+#[test]
+fn the_credentials_of_the_machine_are_not_asked_for() {
+    credentials::those_of_the_machine_are_not_asked_for(programs()).unwrap();
+}
+
+#[test]
+fn a_volume_that_was_unmounted_leaves_no_hole() {
+    accidents::a_volume_is_unmounted(programs()).unwrap();
+}
+
+#[test]
+fn a_cluster_without_its_data_harms_neither_backup_nor_standby() {
+    accidents::a_cluster_begins_again_without_data(programs()).unwrap();
+}
+
+#[test]
+fn a_standby_fetches_a_new_generation_at_its_signal() {
+    accidents::a_standby_is_behind_at_its_signal(programs()).unwrap();
+}
