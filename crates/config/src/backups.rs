@@ -234,7 +234,7 @@ mod tests {
             ca_file: None,
             key_file: None,
             machine_credentials: false,
-            buffer_bytes: 64 << 20,
+            buffer_bytes: 32 << 20,
             interval: Duration::from_secs(24 * 3600),
             keep: BackupRetention::Newest(3),
         };

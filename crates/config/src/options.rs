@@ -243,7 +243,7 @@ impl Default for Options {
             backup_ca_file: String::new(),
             backup_key_file: String::new(),
             backup_machine_credentials: false,
-            backup_buffer_bytes: 64 << 20,
+            backup_buffer_bytes: 32 << 20,
             client_tls: TlsOptions::default(),
             client_cert_allowed_hostname: Vec::new(),
             peer_tls: TlsOptions::default(),

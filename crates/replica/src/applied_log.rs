@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use bytes::Bytes;
 use ferrod_node::{Entry, EntryKind};
 use ferrod_store::ClusterLevel;
 use parking_lot::Mutex;
@@ -106,7 +107,8 @@ impl AppliedLog {
         ENTRY_BYTES + entry.payload.len()
     }
 
-    pub(crate) fn push(&self, entries: Vec<AppliedEntry>) {
+    pub(crate) fn push(&self, mut entries: Vec<AppliedEntry>) {
+        pack(&mut entries);
         let Some(first) = entries.first() else {
             return;
         };
@@ -211,6 +213,18 @@ impl AppliedLog {
                 .then(|| batches.pop())
         };
         while pop().is_some() {}
+    }
+}
+
+/// Copies the payloads into one buffer. Each may be a part of a much larger one, and a buffer for each
+/// would miss the processor's cache when it is allocated and when it is freed.
+fn pack(entries: &mut [AppliedEntry]) {
+    let payloads = || entries.iter().map(|kept| &kept.entry.payload[..]);
+    let mut packed = Vec::with_capacity(payloads().map(<[u8]>::len).sum());
+    payloads().for_each(|payload| packed.extend_from_slice(payload));
+    let mut packed = Bytes::from(packed);
+    for kept in entries {
+        kept.entry.payload = packed.split_to(kept.entry.payload.len());
     }
 }
 

@@ -47,7 +47,7 @@ discovery-insecure-skip-tls-verify=false discovery-cert= discovery-key= discover
 discovery-user= discovery-password= discovery-srv= discovery-srv-name= discovery-fallback=exit
 strict-reconfig-check=true max-cluster-level=0 max-cluster-version= pre-vote=true auto-compaction-mode=periodic auto-compaction-retention=0
 v2-deprecation=write-only backup-dir= backup-interval=24h0m0s backup-keep=7 backup-url= backup-endpoint=
-backup-ca-file= backup-key-file= backup-machine-credentials=false backup-buffer-bytes=67108864
+backup-ca-file= backup-key-file= backup-machine-credentials=false backup-buffer-bytes=33554432
 cert-file= key-file= client-cert-file= client-key-file=
 client-cert-auth=false client-crl-file= client-cert-allowed-hostname= trusted-ca-file=
 auto-tls=false peer-cert-file= peer-key-file= peer-client-cert-file= peer-client-key-file=

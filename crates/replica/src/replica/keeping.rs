@@ -29,7 +29,7 @@ impl Replica {
                 room.is_some() && entry.index.0 == *index
             });
         let mut entries: Vec<AppliedEntry> =
-            fitting.map(|(entry, _)| self.copy(entry, None)).collect();
+            fitting.map(|(entry, _)| self.noted(entry, None)).collect();
         entries
             .iter_mut()
             .skip(1)
@@ -44,14 +44,13 @@ impl Replica {
     /// Notes the entry that was just applied by the rules of this level.
     pub(super) fn keep(&self, entry: &Entry, level: ClusterLevel, batch: &mut BatchResults) {
         if self.applied_log.is_some() {
-            batch.kept.push(self.copy(entry, Some(level)));
+            batch.kept.push(self.noted(entry, Some(level)));
         }
     }
 
-    fn copy(&self, entry: &Entry, level: Option<ClusterLevel>) -> AppliedEntry {
-        // The payload may be a part of a much larger buffer.
+    fn noted(&self, entry: &Entry, level: Option<ClusterLevel>) -> AppliedEntry {
         let payload = match entry.kind {
-            EntryKind::Normal => Bytes::copy_from_slice(&entry.payload),
+            EntryKind::Normal => entry.payload.clone(),
             EntryKind::ConfChange => Bytes::new(),
         };
         let store = &self.parts.store;

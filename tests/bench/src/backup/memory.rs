@@ -24,8 +24,8 @@ const VALUE_LEN: usize = 10 << 10;
 /// Puts per second at full scale.
 const RATE: f64 = 1_000.0;
 /// The default of `--backup-buffer-bytes`.
-const BUFFER_BYTES: f64 = (64 << 20) as f64;
-/// In this time the load writes one and a half buffers.
+const BUFFER_BYTES: f64 = (32 << 20) as f64;
+/// In this time the load writes three buffers.
 const OVERFLOW: Duration = Duration::from_secs(10);
 const SAMPLE_EVERY: Duration = Duration::from_millis(10);
 
