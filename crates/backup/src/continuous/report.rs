@@ -94,11 +94,11 @@ impl Report {
 
     pub(super) fn progress(&self, progress: &Progress) {
         let window = progress.full.map(|(oldest, File { end: newest, .. })| {
-            (
-                oldest,
-                newest,
-                progress.end.map_or(newest, |end| end.max(newest)),
-            )
+            let end = progress.end.map_or(oldest, |end| end.max(oldest));
+            // A full backup that is ahead of the log is not part of the window yet.
+            let is_reached = newest.index <= end.index;
+            let end = if is_reached { end.max(newest) } else { end };
+            (oldest, newest, end)
         });
         self.show_window(window);
         if let Some((.., end)) = window {

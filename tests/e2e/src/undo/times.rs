@@ -42,11 +42,11 @@ pub fn to_a_time(programs: &Programs) -> Result<()> {
             1,
             &["no endpoint knows the revision", "only from", "--from"],
         )?;
-        for (time, said) in [("2999-01-01", "future"), ("teatime", "teatime")] {
+        for (time, code, said) in [("2999-01-01", 1, "future"), ("teatime", 128, "teatime")] {
             let ended = testbed
                 .undo(&format!("/a/k --yes --to-time {time}"))
                 .await?;
-            ended.check(1, &[said])?;
+            ended.check(code, &[said])?;
         }
 
         let admin = Admin::enable(testbed.cluster.client(other).await?).await?;

@@ -102,7 +102,7 @@ impl Operator {
     async fn cluster_id(&self) -> Result<String> {
         let header = self.client(0).await?.status().await?.header;
         let id = header.context("an answer has a header")?.cluster_id;
-        Ok(format!("{id:016x}"))
+        Ok(format!("{id:x}"))
     }
 
     /// One of the shipped states, and the flags that name it.
