@@ -48,6 +48,8 @@ pub struct RestorePlan {
     pub earlier: Option<(Generation, Moment)>,
     /// The highest end of all windows before.
     pub highest_earlier: Option<(Generation, Moment)>,
+    /// The newest other generation that has the revision too, if the target is one.
+    pub rival: Option<Generation>,
 }
 
 impl Catalog {
@@ -57,11 +59,13 @@ impl Catalog {
     /// [`Error::Moment`], which says what can be restored instead.
     pub fn plan(&self, target: Target) -> Result<RestorePlan, Error> {
         let windows = self.windows();
+        let has_revision = |window: &BackupWindow| {
+            let revisions = window.first().revision..=window.last().revision;
+            matches!(target, Target::Revision(revision) if revisions.contains(&revision))
+        };
         let found = match target {
             Target::Newest => Some(self.newest()?),
-            Target::Revision(revision) => windows.iter().rposition(|window| {
-                (window.first().revision..=window.last().revision).contains(&revision)
-            }),
+            Target::Revision(_) => windows.iter().rposition(has_revision),
             Target::Time(time) => {
                 windows
                     .iter()
@@ -94,7 +98,10 @@ impl Catalog {
         let ends = windows[..position]
             .iter()
             .map(|window| (window.generation(), window.last()));
+        let rivals = windows.iter().filter(|other| has_revision(other));
+        let mut rivals = rivals.map(BackupWindow::generation);
         Ok(RestorePlan {
+            rival: rivals.rfind(|other| other.number != window.generation().number),
             target,
             bases: window.full[..bases].iter().rev().copied().collect(),
             logs: window.logs.iter().take(logs).copied().collect(),
@@ -154,9 +161,17 @@ impl Catalog {
             let (number, first, last) = (window.generation().number, window.first(), window.last());
             let _infallible = write!(text, "\n  generation {number}: from {first} to {last}");
         }
-        if matches!(target, Target::Time(time) if self.windows().iter().all(|window| window.last().time < time))
+        if let (Target::Time(time), Some(newest)) = (target, self.windows().last())
+            && self
+                .windows()
+                .iter()
+                .all(|window| window.last().time < time)
         {
-            text += "\nthe cluster was idle since, or could not write its backup: leave out --to-time for the newest moment";
+            let _infallible = write!(
+                text,
+                "\nif that time has passed, the cluster was idle or could not write its backup: for its last write, use --to-revision {}",
+                newest.last().revision
+            );
         }
         Error::Moment(text)
     }

@@ -236,11 +236,16 @@ pub(crate) enum Timeout {
 impl Settings {
     /// Looks for the endpoints in DNS if a domain is given, for commands that choose endpoints
     /// themselves. The others get a client for all of them.
-    pub(crate) async fn discovered(mut self) -> Result<Settings, Error> {
-        self.endpoints = self.all_endpoints().await?;
-        self.config.endpoints.clone_from(&self.endpoints);
-        self.discovery = None;
-        Ok(self)
+    pub(crate) async fn discovered(self) -> Result<Settings, Error> {
+        let endpoints = self.all_endpoints().await?;
+        Ok(self.with_endpoints(endpoints))
+    }
+
+    /// The same settings for exactly these endpoints.
+    pub(crate) fn with_endpoints(mut self, endpoints: Vec<String>) -> Settings {
+        self.config.endpoints.clone_from(&endpoints);
+        (self.endpoints, self.discovery) = (endpoints, None);
+        self
     }
 
     /// Those from DNS if a domain is given and has any, otherwise those in the settings.

@@ -175,7 +175,7 @@ fn a_time_restores_what_was_applied_until_then() {
     backup.refuses(&["--to-time=2026-12-28T04:40:05Z"], &["outside", window]);
     backup.refuses(
         &["--to-time=2026-12-28T04:40:24Z"],
-        &["outside", window, "leave out --to-time"],
+        &["outside", window, "use --to-revision 11"],
     );
     backup.refuses(&["--to-revision=12"], &["outside", window]);
     backup.refuses(&["--to-revision=-1"], &["outside", window]);
@@ -326,6 +326,12 @@ fn a_cluster_that_has_begun_again_without_its_data_gets_a_warning() {
         &backup.run("verify", &["--generation=1"]).unwrap(),
         &["generation 1: 5 keys"],
     );
+    assert_has(
+        &backup.run("verify", &["--to-revision=1"]).unwrap(),
+        &["generation 1 has revision 1 too", "generation 2: 0 keys"],
+    );
+    let only_in_one = backup.run("verify", &["--to-revision=2"]).unwrap();
+    assert!(!only_in_one.contains("Warning"), "{only_in_one}");
 }
 
 #[test]
@@ -355,4 +361,15 @@ fn the_place_must_have_one_cluster_or_be_told_which() {
         ],
     );
     assert_has(&occupied.unwrap_err(), &["not empty"]);
+}
+
+#[test]
+fn no_file_and_no_completed_directory_is_replaced() {
+    let backup = Backup::unpack("encrypted");
+    let refusal = backup.run("export", &[&backup.path("key")]).unwrap_err();
+    assert_has(&refusal, &["exists already"]);
+    let dir = format!("--data-dir={}", backup.path("standby"));
+    backup.run("restore", &[&dir]).unwrap();
+    let refusal = backup.run("restore", &[&dir, "--follow"]).unwrap_err();
+    assert_has(&refusal, &["not empty", "cannot follow again"]);
 }

@@ -30,6 +30,7 @@ pub struct Replay {
     moment: Moment,
     /// The highest end of the windows before.
     earlier: Option<(Generation, Moment)>,
+    rival: Option<Generation>,
     /// What is wrong with the newer full backups that were passed over.
     passed_over: Vec<ferrod_archive::Error>,
 }
@@ -114,6 +115,7 @@ impl Replay {
             base,
             moment: base.end,
             earlier: plan.highest_earlier,
+            rival: plan.rival,
             passed_over,
         };
         Ok((replay, plan))
@@ -143,6 +145,12 @@ impl Replay {
     pub fn abandoned(&self) -> Option<(Generation, Moment)> {
         self.earlier
             .filter(|(_, end)| end.revision > self.moment.revision)
+    }
+
+    /// An older generation that has the wanted revision too, as after a restore.
+    #[must_use]
+    pub fn rival(&self) -> Option<Generation> {
+        self.rival
     }
 
     /// What is wrong with newer full backups, which an older one and more of the log have replaced.

@@ -28,6 +28,8 @@ pub struct KeyUndo {
     /// The lease that the key gets; 0 for none.
     pub(crate) lease: i64,
     pub(crate) is_detached: bool,
+    /// Whether the key had a lease when it was compared, and not the one of its past.
+    pub(crate) is_held: bool,
     /// The revision of the key's last change when it was compared; 0 if it did not exist.
     pub(crate) seen: i64,
 }
@@ -46,6 +48,7 @@ impl KeyUndo {
             value,
             lease,
             is_detached: false,
+            is_held: now.is_some_and(|now| now.lease != 0 && now.lease != lease),
             seen: mod_revision(now),
         };
         (!change.is_done(now)).then_some(change)
@@ -64,6 +67,11 @@ impl KeyUndo {
     /// Whether the key is written without a lease, because the one that it had is gone.
     pub fn is_detached(&self) -> bool {
         self.is_detached
+    }
+
+    /// Whether the change takes the key from a lease that it has got since.
+    pub fn has_newer_lease(&self) -> bool {
+        self.is_held && self.action != UndoAction::Skip
     }
 
     /// Whether the key is as this change would leave it.

@@ -44,6 +44,8 @@ pub struct Counts {
     pub skip: u64,
     /// Those of the restored and reverted keys that lose their lease.
     pub detach: u64,
+    /// Those of the reverted and deleted keys that lose a lease which they have got since.
+    pub newer_lease: u64,
     /// Keys that are as they were.
     pub equal: u64,
 }
@@ -121,6 +123,7 @@ impl Plan {
                 UndoAction::Skip => &mut self.counts.skip,
             } += 1;
             self.counts.detach += u64::from(change.is_detached);
+            self.counts.newer_lease += u64::from(change.has_newer_lease());
             self.spool.push(&change)?;
         }
         Ok(())

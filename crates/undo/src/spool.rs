@@ -68,7 +68,7 @@ impl Iterator for PlannedKeys<'_> {
 fn write(file: &mut BufWriter<File>, change: &KeyUndo) -> io::Result<()> {
     let action = ACTIONS.iter().position(|action| *action == change.action);
     let action = action.expect("all actions are listed") as u8;
-    file.write_all(&[action, u8::from(change.is_detached)])?;
+    file.write_all(&[action, change.is_detached.into(), change.is_held.into()])?;
     file.write_all(&change.lease.to_le_bytes())?;
     file.write_all(&change.seen.to_le_bytes())?;
     for bytes in [&change.key, &change.value] {
@@ -80,11 +80,12 @@ fn write(file: &mut BufWriter<File>, change: &KeyUndo) -> io::Result<()> {
 
 impl PlannedKeys<'_> {
     fn change(&mut self) -> io::Result<KeyUndo> {
-        let [action, is_detached] = self.array()?;
+        let [action, is_detached, is_held] = self.array()?;
         let action = ACTIONS.get(usize::from(action));
         Ok(KeyUndo {
             action: *action.ok_or(io::ErrorKind::InvalidData)?,
             is_detached: is_detached != 0,
+            is_held: is_held != 0,
             lease: i64::from_le_bytes(self.array()?),
             seen: i64::from_le_bytes(self.array()?),
             key: self.bytes()?,

@@ -1,8 +1,9 @@
 //! Applies a plan in guarded transactions.
 //!
-//! A transaction changes each key that it has a condition on, so it takes effect at most once. One
-//! without an answer is therefore sent again. If the first has taken effect, the second fails, and
-//! its keys are found to be as the plan wants them.
+//! A transaction changes each key that it has a condition on. One without an answer is therefore sent
+//! again. If the first has taken effect, the second fails, and its keys are found to be as the plan
+//! wants them. Only a restored key that a client deletes in between is written twice: no condition
+//! tells a key that is missing again from one that has stayed missing.
 
 use std::iter::Peekable;
 use std::num::NonZeroUsize;

@@ -19,8 +19,8 @@ pub use from_backup::from_backup;
 pub use histories::random_histories;
 pub use limits::{large_values, small_limits};
 pub use many_keys::many_keys;
-pub use meanwhile::{changed_keys, interruption, lost_answer, lost_leases};
-pub use refusals::{bad_input, missing_rights, question};
+pub use meanwhile::{changed_keys, interruption, lost_answer, lost_leases, newer_leases};
+pub use refusals::{bad_input, missing_rights, question, two_clusters};
 pub use testbed::Programs;
 pub use times::to_a_time;
 
@@ -38,9 +38,10 @@ pub struct Options {
 type Scenario = fn(&Programs) -> Result<()>;
 
 /// What needs only etcd's API.
-const SCENARIOS: [(&str, Scenario); 10] = [
+const SCENARIOS: [(&str, Scenario); 11] = [
     ("changed keys", changed_keys),
     ("lost leases", lost_leases),
+    ("newer leases", newer_leases),
     ("lost answer", lost_answer),
     ("dead leader", meanwhile::dead_leader),
     ("interruption", interruption),
@@ -73,5 +74,6 @@ pub fn run(options: &Options) -> Result<()> {
     }
     times::without_times(&etcd)?;
     to_a_time(&ferrod)?;
-    from_backup(&ferrod)
+    from_backup(&ferrod)?;
+    many_keys::many_keys_from_backup(&ferrod, options.keys).context("many keys from a backup")
 }

@@ -1,5 +1,6 @@
 //! `undo`: sets keys back to an earlier revision.
 
+mod endpoints;
 #[cfg_attr(not(feature = "offline"), path = "undo/without_offline.rs")]
 mod offline;
 mod report;
@@ -33,15 +34,20 @@ struct Moment {
     revision: i64,
     /// Known only for a backup.
     generation: Option<u32>,
+    /// A sentence that says how the flags were understood, unless they name this revision of the
+    /// history.
+    meaning: Option<String>,
 }
 
 /// Compares, shows the plan, asks, and writes.
 pub(super) async fn run(args: Undo, session: &mut Session<'_, '_>) -> Result<(), Error> {
     let keys = keys(&args, session)?;
     check_flags(&args, session)?;
+    refuse_split_time(&args)?;
     let settings = session.settings(&[])?.discovered().await?;
-    let client = settings.client(Some(settings.timeout)).await?;
     let terminal = &mut *session.terminal;
+    let settings = endpoints::of_one_cluster(settings, terminal).await?;
+    let client = settings.client(Some(settings.timeout)).await?;
     let mut interrupt = Interrupt::new()?;
     let agreed = tokio::select! {
         agreed = agree(&args, &keys, &settings, &client, terminal) => agreed?,
@@ -75,13 +81,17 @@ pub(super) async fn run(args: Undo, session: &mut Session<'_, '_>) -> Result<(),
 
 fn keys(args: &Undo, session: &Session<'_, '_>) -> Result<Keys, Error> {
     // `--prefix` of other commands has no value. Here it would swallow a `--dry-run` after it.
-    let is_flag = |word: &&str| {
-        let name = word.strip_prefix("--");
-        let name = name.and_then(|name| name.split('=').next());
-        name.is_some_and(|name| session.line.path.long_flag(name).is_some())
+    let path = &session.line.path;
+    let is_flag = |word: &str| {
+        let name = word.split('=').next().unwrap_or_default();
+        let short = name.strip_prefix('-').and_then(|name| name.parse().ok());
+        let long = name
+            .strip_prefix("--")
+            .and_then(|name| path.long_flag(name));
+        long.or_else(|| path.short_flag(short?)).is_some()
     };
     let mut texts = args.prefix.iter().filter_map(|prefix| prefix.to_str());
-    if texts.any(|text| is_flag(&text)) {
+    if texts.any(is_flag) {
         let message = "--prefix of undo needs a value, as in --prefix /app/";
         return Err(Error::bad_arguments(message));
     }
@@ -115,6 +125,21 @@ fn check_flags(args: &Undo, session: &Session<'_, '_>) -> Result<(), Error> {
     Ok(())
 }
 
+/// Without quotes, `--to-time 2026-12-28 14:05` would mean midnight, and the key `14:05`.
+fn refuse_split_time(args: &Undo) -> Result<(), Error> {
+    let Some(time) = (args.moment.to_time.as_ref()).filter(|time| !time.contains(' ')) else {
+        return Ok(());
+    };
+    let words = args.words.iter().filter_map(|word| word.to_str());
+    let mut longer = words.map(|word| format!("{time} {word}"));
+    match longer.find(|text| offline::unix_micros(text).is_ok()) {
+        None => Ok(()),
+        Some(text) => Err(Error::bad_arguments(format!(
+            "a key looks like a part of the time: put the whole time in quotes, as in --to-time {text:?}"
+        ))),
+    }
+}
+
 /// Makes the plan and shows it. Returns it if it is to be written.
 async fn agree(
     args: &Undo,
@@ -125,22 +150,15 @@ async fn agree(
 ) -> Result<Option<(Plan, Moment)>, Error> {
     let (mut plan, moment) = match &args.from {
         Some(url) => {
-            let cluster = cluster_id(client).await?;
+            let cluster = endpoints::cluster_id(client).await?;
             let (mut past, moment) = offline::open_backup(url, args, cluster, terminal)?;
             let plan = compare(client, keys, &mut past, args.lost_leases, terminal);
             (plan.await?, moment)
         }
         None => {
-            let revision = match &args.moment.to_time {
-                Some(time) => times::revision_at(offline::unix_micros(time)?, settings).await?,
-                None => args.moment.to_revision.unwrap_or_default(),
-            };
-            let mut past = ClusterPast::new(client, revision).map_err(explained)?;
+            let moment = in_history(args, settings, terminal).await?;
+            let mut past = ClusterPast::new(client, moment.revision).map_err(explained)?;
             let plan = compare(client, keys, &mut past, args.lost_leases, terminal);
-            let moment = Moment {
-                revision,
-                generation: None,
-            };
             (plan.await?, moment)
         }
     };
@@ -156,10 +174,26 @@ async fn agree(
     Ok(Some((plan, moment)))
 }
 
-/// The id of the cluster, by a call that each user may make.
-async fn cluster_id(client: &Client) -> Result<u64, Error> {
-    let answer = client.lease_time_to_live(0, false).await?;
-    Ok(answer.header.unwrap_or_default().cluster_id)
+/// The moment of the cluster's history that the flags name.
+async fn in_history(
+    args: &Undo,
+    settings: &Settings,
+    terminal: &mut Terminal<'_>,
+) -> Result<Moment, Error> {
+    let (revision, meaning) = match &args.moment.to_time {
+        Some(time) => {
+            let time = offline::unix_micros(time)?;
+            let revision = times::revision_at(time, settings, terminal).await?;
+            let meaning = format!("The past is revision {revision} at {}.", times::text(time));
+            (revision, Some(meaning))
+        }
+        None => (args.moment.to_revision.unwrap_or_default(), None),
+    };
+    Ok(Moment {
+        revision,
+        generation: None,
+        meaning,
+    })
 }
 
 async fn compare(
@@ -218,7 +252,10 @@ fn explained(error: ferrod_undo::Error) -> Error {
         Compacted(_) => "; if the cluster has a continuous backup, name it with --from",
         Future(_) => "; if the revision is from before a restore, name the backup with --from",
         Overtaken => "; nothing was written, so run the command again",
-        MayNotRead(_) | MayNotWrite(_) => "; undo needs the permission readwrite for its keys",
+        MayNotRead(_) => "; undo needs the permission readwrite for its keys",
+        MayNotWrite(_) => {
+            "; undo needs the permission readwrite for its keys, and for all others on their leases"
+        }
         Spool(_) => "; TMPDIR names the folder for it",
         _ => "",
     };

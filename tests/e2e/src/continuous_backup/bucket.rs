@@ -212,8 +212,11 @@ impl Bucket {
         reported_revision(&output(command).await?)
     }
 
-    /// Writes a snapshot, and returns the revision that was reported.
+    /// Writes or replaces a snapshot, and returns the revision that was reported.
     pub(crate) async fn export(&self, file: &Path, flags: &[&str]) -> Result<i64> {
+        if file.exists() {
+            std::fs::remove_file(file)?;
+        }
         let mut command = self.command(&["backup", "export"]);
         command.arg(file).args(flags);
         reported_revision(&output(command).await?)

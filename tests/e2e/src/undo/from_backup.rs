@@ -50,7 +50,7 @@ pub fn from_backup(programs: &Programs) -> Result<()> {
                 .undo(&format!("{keys} {moment} --from {url}"))
                 .await?;
             let counts = "292 to restore, 10 to revert, 1 to delete";
-            ended.check(0, &[counts, &done, "Skipped 1 key"])?;
+            ended.check(0, &[counts, ", generation 1.", &done, "Skipped 1 key"])?;
             testbed.check(&expected).await?;
             damage().await?;
         }
@@ -80,7 +80,7 @@ pub fn from_backup(programs: &Programs) -> Result<()> {
 }
 
 /// Waits until the backup has the present revision.
-async fn wait_for_backup(testbed: &Testbed) -> Result<()> {
+pub(super) async fn wait_for_backup(testbed: &Testbed) -> Result<()> {
     let revision = testbed.revision().await? as f64;
     let shipped = poll(PATIENCE, async || {
         let end = testbed

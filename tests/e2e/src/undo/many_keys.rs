@@ -6,8 +6,10 @@ use anyhow::{Result, ensure};
 use ferrod_client::KeyRange;
 use ferrod_client::proto::RangeRequest;
 use ferrod_harness::clock::now;
+use ferrod_harness::run_test;
 use ferrod_harness::usage::anonymous_memory;
 
+use super::from_backup::wait_for_backup;
 use super::run::Run;
 use super::testbed::{Programs, Testbed, numbered};
 
@@ -20,28 +22,58 @@ const MEMORY_MAX: u64 = 48 << 20;
 /// If a key is missing, or the command needs much memory.
 pub fn many_keys(programs: &Programs, count: usize) -> Result<()> {
     programs.test(async |testbed| {
-        let value = "v".repeat(100);
-        testbed.fill("/a/", count, &value).await?;
-        let revision = testbed.revision().await?;
-        testbed.delete("/a/").await?;
-        testbed.fill("/a/", count / 10, "wrong").await?;
-
-        let began = now();
-        let line = format!("--prefix /a/ --yes --to-revision {revision}");
-        let (run, mut memory) = (Run::start(testbed.command(&line))?, 0);
-        // A process that has ended has no such number.
-        while let Ok(bytes) = anonymous_memory(run.pid()) {
-            memory = memory.max(bytes);
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-        let (total, done) = (format!(" of {count} keys"), format!("Set {count} keys"));
-        let said = ["\rcompared 1024 keys", "\rwritten 128", &total, &done];
-        run.end().await?.check(0, &said)?;
-        let (seconds, megabytes) = ((now() - began).as_secs_f64(), memory as f64 / 1e6);
-        println!("{count} keys were set back in {seconds:.1} s, with {megabytes:.0} MB");
-        ensure!(memory <= MEMORY_MAX, "it has taken {megabytes:.0} MB");
-        check_all(testbed, count, &value).await
+        let revision = fill_and_damage(testbed, count).await?;
+        let memory = set_back(testbed, count, &format!("--to-revision {revision}")).await?;
+        ensure!(memory <= MEMORY_MAX, "it has taken {memory} bytes");
+        Ok(())
     })
+}
+
+/// The same from a backup, after a compaction. The replay holds an index of all keys, as a member does.
+pub(super) fn many_keys_from_backup(programs: &Programs, count: usize) -> Result<()> {
+    run_test(async |folder| {
+        let url = format!("file://{}", folder.join("bucket").display());
+        let programs = programs.with_flag(format!("--backup-url={url}"));
+        let testbed = &programs.start(&folder.join("own"), 1).await?;
+        wait_for_backup(testbed).await?;
+        let revision = fill_and_damage(testbed, count).await?;
+        testbed.compact().await?;
+        wait_for_backup(testbed).await?;
+        let moment = format!("--to-revision {revision} --from {url}");
+        set_back(testbed, count, &moment).await.map(drop)
+    })
+}
+
+fn value() -> String {
+    "v".repeat(100)
+}
+
+/// Returns the revision before the damage.
+async fn fill_and_damage(testbed: &Testbed, count: usize) -> Result<i64> {
+    testbed.fill("/a/", count, &value()).await?;
+    let revision = testbed.revision().await?;
+    testbed.delete("/a/").await?;
+    testbed.fill("/a/", count / 10, "wrong").await?;
+    Ok(revision)
+}
+
+/// Returns the memory that the command has taken.
+async fn set_back(testbed: &Testbed, count: usize, moment: &str) -> Result<u64> {
+    let began = now();
+    let line = format!("--prefix /a/ --yes {moment}");
+    let (run, mut memory) = (Run::start(testbed.command(&line))?, 0);
+    // A process that has ended has no such number.
+    while let Ok(bytes) = anonymous_memory(run.pid()) {
+        memory = memory.max(bytes);
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    let (total, done) = (format!(" of {count} keys"), format!("Set {count} keys"));
+    let said = ["\rcompared 1024 keys", "\rwritten 128", &total, &done];
+    run.end().await?.check(0, &said)?;
+    let (seconds, megabytes) = ((now() - began).as_secs_f64(), memory as f64 / 1e6);
+    println!("{count} keys were set back in {seconds:.1} s, with {megabytes:.0} MB");
+    check_all(testbed, count, &value()).await?;
+    Ok(memory)
 }
 
 async fn check_all(testbed: &Testbed, count: usize, value: &str) -> Result<()> {

@@ -111,6 +111,29 @@ pub fn lost_leases(programs: &Programs) -> Result<()> {
     })
 }
 
+/// The plan points out keys whose owner has come since, and may still run.
+///
+/// # Errors
+/// If not.
+pub fn newer_leases(programs: &Programs) -> Result<()> {
+    programs.test(async |testbed| {
+        let (old, new) = (testbed.grant().await?, testbed.grant().await?);
+        testbed.put_leased("same", "old", old).await?;
+        testbed.put_leased("taken", "old", old).await?;
+        let revision = testbed.revision().await?;
+        for (key, lease) in [("lock", new), ("plain", 0), ("same", old), ("taken", new)] {
+            testbed.put_leased(key, "new", lease).await?;
+        }
+        let line = format!("--prefix= --to-revision {revision} --dry-run");
+        let said = [
+            "delete  \"lock\" (it has a newer lease)",
+            "revert  \"taken\" (it has a newer lease)",
+            "Changing 2 keys with a newer lease",
+        ];
+        testbed.undo(&line).await?.check(0, &said)
+    })
+}
+
 /// A transaction takes effect, and its connection breaks before the answer. The command goes on,
 /// writes no key twice, and does not take its own write for that of another client.
 ///

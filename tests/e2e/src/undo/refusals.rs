@@ -1,6 +1,7 @@
 //! When the command writes nothing.
 
 use anyhow::{Result, ensure};
+use ferrod_harness::run_test;
 use ferrod_harness::users::{Admin, password_of};
 use ferrod_proto::authpb::permission::Type;
 
@@ -69,6 +70,8 @@ pub fn bad_input(programs: &Programs) -> Result<()> {
             ),
             ("k --to-revision 4 --generation 1", 128, "needs --from"),
             ("k --to-revision 4 --prefix --dry-run", 128, "needs a value"),
+            ("k --to-revision 4 --prefix -y", 128, "needs a value"),
+            ("--prefix typo --to-revision 4", 0, "No such key exists"),
             ("k --to-revision 4 --lost-leases keep", 1, "skip or detach"),
             ("k --to-revision 4 --max-txn-ops 0", 1, "invalid argument"),
             ("k --to-revision 4 -w json", 4, "output format"),
@@ -124,5 +127,32 @@ pub fn missing_rights(programs: &Programs) -> Result<()> {
         admin.disable().await?;
         expected.retain(|key, _| key.starts_with(b"/a/"));
         testbed.check(&expected).await
+    })
+}
+
+/// An endpoint of another cluster is refused, and left out while it does not answer.
+///
+/// # Errors
+/// If not.
+pub fn two_clusters(programs: &Programs) -> Result<()> {
+    run_test(async |folder| {
+        let own = programs.start(&folder.join("own"), 1).await?;
+        let other = programs.start(&folder.join("other"), 1).await?;
+        for testbed in [&own, &other] {
+            testbed.client.put("k", "old").await?;
+            testbed.client.put("k", "wrong").await?;
+        }
+        let endpoints = [&own, &other].map(|testbed| testbed.cluster.setup(0).endpoint());
+        let command = || own.command_at(&endpoints.join(","), "k --yes --to-revision 2");
+        let ended = Ended::without_terminal(command()).await?;
+        ended.check(1, &["different clusters", &endpoints[0], &endpoints[1]])?;
+        ensure!(own.revision().await? == 3 && other.revision().await? == 3);
+
+        // It refuses the call at once, where a dead member would take the whole timeout.
+        Admin::enable(other.cluster.client(0).await?).await?;
+        let ended = Ended::without_terminal(command()).await?;
+        ended.check(0, &["Warning: not using", &endpoints[1], "Set 1 key back"])?;
+        ensure!(own.revision().await? == 4, "it has not written");
+        Ok(())
     })
 }

@@ -40,9 +40,19 @@ pub fn to_a_time(programs: &Programs) -> Result<()> {
         let alone = Ended::without_terminal(testbed.command_at(&at_away, &line)).await?;
         alone.check(
             1,
-            &["no endpoint knows the revision", "only from", "--from"],
+            &[
+                "no endpoint knows the revision",
+                "next known time",
+                "--from",
+            ],
         )?;
-        for (time, code, said) in [("2999-01-01", 1, "future"), ("teatime", 128, "teatime")] {
+        for (time, code, said) in [
+            ("2999-01-01", 1, "future"),
+            ("teatime", 128, "teatime"),
+            ("2026-12-28 14:05", 128, "whole time in quotes"),
+            ("14:05 UTC", 128, "whole time in quotes"),
+            ("1h 30m ago", 128, "whole time in quotes"),
+        ] {
             let ended = testbed
                 .undo(&format!("/a/k --yes --to-time {time}"))
                 .await?;
@@ -52,7 +62,9 @@ pub fn to_a_time(programs: &Programs) -> Result<()> {
         let admin = Admin::enable(testbed.cluster.client(other).await?).await?;
         { admin.add_user_with("ann", Type::Readwrite, "/a/", "/a0") }.await?;
         let as_ann = format!("{line} --user ann:{}", password_of("ann"));
-        testbed.undo(&as_ann).await?.check(0, &["Set 1 key back"])?;
+        let understood = format!(" at {}Z.", &time[.."2026-12-28T14:05:00".len()]);
+        let said = ["The past is revision 3", &understood, "Set 1 key back"];
+        testbed.undo(&as_ann).await?.check(0, &said)?;
         let anonymous = Client::connect(Config::new([at_other])).await?;
         let anonymous = anonymous.revision_at(0).await;
         ensure!(anonymous.is_err(), "no user is needed: {anonymous:?}");

@@ -75,3 +75,13 @@ fn undo_reads_compacted_revisions_from_the_backup() {
 fn undo_goes_back_to_a_time_of_the_history() {
     undo::to_a_time(&programs()).unwrap();
 }
+
+#[test]
+fn undo_points_out_keys_with_a_newer_lease() {
+    undo::newer_leases(&programs()).unwrap();
+}
+
+#[test]
+fn undo_talks_to_one_cluster() {
+    undo::two_clusters(&programs()).unwrap();
+}

@@ -17,9 +17,16 @@ pub(super) fn run(args: &BackupExport, terminal: &mut Terminal<'_>) -> Result<()
             "backup export expects two arguments <url> <filename>",
         ));
     };
+    let path = Path::new(path);
+    // It could be the key, or the export of a moment that is no longer kept.
+    if path.is_file() {
+        return Err(Error::Failed(format!(
+            "{} exists already: remove it, or name another file",
+            path.display()
+        )));
+    }
     let reading = Reading::new(&text(url), &args.bucket, &args.moment)?;
     let _signals = Signals::watch(reading.archive.clone(), 0)?;
-    let path = Path::new(path);
     let moment = write_whole(path, |dir, write| {
         let scratch = reading::scratch_in(dir)?;
         let replay = reading.replay(reading::create_database(&scratch)?, terminal)?;

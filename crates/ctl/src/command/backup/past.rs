@@ -52,6 +52,11 @@ impl BackupPast {
         self.replay.generation().number
     }
 
+    /// The moment and where it is from, as a part of a sentence.
+    pub(crate) fn describe(&self) -> String {
+        reading::describe(&self.replay)
+    }
+
     /// The id of the cluster that has written the backup.
     pub(crate) fn cluster(&self) -> u64 {
         self.replay.generation().cluster

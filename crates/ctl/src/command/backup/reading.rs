@@ -35,7 +35,7 @@ pub(super) fn clusters(archive: &Archive, flags: &BucketFlags) -> Result<Vec<u64
     let (named, found) = (named.transpose()?, archive.clusters()?);
     match named {
         _ if found.is_empty() => Err(Error::Failed(
-            "there is no backup at this URL: give the same one as in the cluster's --backup-url"
+            "there is no backup at this URL: give the same one as in the cluster's --backup-url, and wait for its first full backup"
                 .to_owned(),
         )),
         None => Ok(found),
@@ -117,6 +117,12 @@ impl<'f> Reading<'f> {
             let number = generation.number;
             terminal.complain(format_args!(
                 "Warning: the older generation {number} reaches {end}; if the cluster has begun again without its data, use --generation {number}\n"
+            ))?;
+        }
+        if let Some(rival) = replay.rival() {
+            let (number, target) = (rival.number, self.target);
+            terminal.complain(format_args!(
+                "Warning: the older generation {number} has {target} too, perhaps with other data; for that one, use --generation {number}\n"
             ))?;
         }
         Ok(replay)

@@ -34,7 +34,13 @@ pub(super) fn run(args: &BackupRestore, terminal: &mut Terminal<'_>) -> Result<(
     let member = NewMember::new(&args.member)?;
     let reading = Reading::new(&text(url), &args.bucket, &args.moment)?;
     let signals = Signals::watch(reading.archive.clone(), args.follow.into())?;
-    let restore = member.begin()?;
+    let is_complete = member.dirs.data_dir.join("member").exists();
+    let restore = member.begin().map_err(|error| match args.follow && is_complete {
+        true => Error::Failed(format!(
+            "{error}; a completed directory cannot follow again: remove it, unless a member has used it"
+        )),
+        false => error,
+    })?;
     let mut replay = reading.replay(restore.create_database()?, terminal)?;
     if args.follow {
         replay = follow(replay, &signals, terminal)?;

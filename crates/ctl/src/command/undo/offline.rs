@@ -37,6 +37,7 @@ pub(super) fn open_backup(
     let moment = Moment {
         revision: past.revision(),
         generation: Some(past.generation()),
+        meaning: Some(format!("The past is {}.", past.describe())),
     };
     Ok((past, moment))
 }

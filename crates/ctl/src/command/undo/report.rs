@@ -40,13 +40,23 @@ pub(super) async fn plan(
             _ if change.is_detached() => " (without its lease, which is gone)",
             _ => "",
         };
-        writeln!(output, "{verb:7} {}{remark}", quote(change.key()))?;
+        let owner = match change.has_newer_lease() {
+            true => " (it has a newer lease)",
+            false => "",
+        };
+        writeln!(output, "{verb:7} {}{remark}{owner}", quote(change.key()))?;
         // A long list must not keep a signal from being noticed.
         tokio::task::coop::consume_budget().await;
     }
     let unlisted = (counts.writes() + counts.skip).saturating_sub(limit as u64);
     if unlisted > 0 {
         writeln!(output, "and {unlisted} more; --dry-run lists all")?;
+    }
+    if let Some(meaning) = &moment.meaning {
+        writeln!(output, "{meaning}")?;
+    }
+    if counts.writes() + counts.skip + counts.equal == 0 {
+        writeln!(output, "No such key exists now, or existed then.")?;
     }
     writeln!(
         output,
@@ -65,6 +75,13 @@ pub(super) async fn plan(
             output,
             "Detaching {} whose lease is gone; such keys never expire.",
             keys(counts.detach)
+        )?;
+    }
+    if counts.newer_lease > 0 {
+        writeln!(
+            output,
+            "Changing {} with a newer lease; the owner of such a lock or registration may still run.",
+            keys(counts.newer_lease)
         )?;
     }
     Ok(terminal.flush()?)
