@@ -6,6 +6,7 @@ pub(crate) mod bucket;
 pub mod credentials;
 mod export;
 pub mod generations;
+pub mod handovers;
 pub mod outages;
 pub mod retention;
 pub mod shipping;

@@ -18,7 +18,7 @@ use ferrod_harness::{Program, Setup, binaries, programs, run_test};
 
 use super::bucket::{Bucket, Window};
 use super::export::Export;
-use super::{Programs, Storage, transfers};
+use super::{Programs, Storage, handovers, transfers};
 use change::{LONG_TTL, ROOT};
 use history::Record;
 use model::Model;
@@ -47,7 +47,7 @@ pub struct Options {
     /// Random revisions that are restored, besides the first and the last of each window
     #[arg(long, default_value_t = 10)]
     pub revisions: usize,
-    /// Also restore a full backup that is uploaded in parts
+    /// Also restore a full backup that is uploaded in parts, and one that follows a snapshot
     #[arg(long)]
     pub large: bool,
     /// The server to test; ferrod if not given
@@ -71,6 +71,8 @@ pub fn run(options: &Options) -> Result<()> {
     if options.large {
         transfers::a_large_backup_goes_in_parts(programs, options.storage)?;
         println!("a full backup in parts came back");
+        handovers::a_leader_begins_after_a_snapshot(programs, options.storage)?;
+        println!("a backup began after a snapshot");
     }
     let storage = options.storage.to_possible_value();
     let storage = storage.context("each storage has a name")?;

@@ -2,7 +2,8 @@
 
 use ferrod_harness::s3::Condition;
 use ferrod_tests::continuous_backup::{
-    Programs, accidents, credentials, generations, outages, retention, shipping, standby, transfers,
+    Programs, accidents, credentials, generations, handovers, outages, retention, shipping,
+    standby, transfers,
 };
 
 use crate::{FERROCTL, FERROD};
@@ -122,4 +123,14 @@ fn a_cluster_without_its_data_harms_neither_backup_nor_standby() {
 #[test]
 fn a_standby_fetches_a_new_generation_at_its_signal() {
     accidents::a_standby_is_behind_at_its_signal(programs()).unwrap();
+}
+
+#[test]
+fn a_drill_at_the_same_url_is_noticed() {
+    accidents::a_drill_writes_to_the_same_url(programs()).unwrap();
+}
+
+#[test]
+fn a_leader_that_hands_over_ships_what_is_left() {
+    handovers::a_leader_ships_what_is_left(programs()).unwrap();
 }
