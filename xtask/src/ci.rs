@@ -83,12 +83,6 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             // The tools are installed by now.
             e2e("ferroctl on ferrod", &["ferroctl", "--only-on-ferrod"]),
             e2e("backups", &["backups"]),
-            e2e("failpoints", &["failpoints"]),
-            e2e("data from etcd", &["from-etcd"]),
-            e2e("conversions", &["in-place", "--only=round-trips,refusals"]),
-            e2e("certificates", &["tls"]),
-            e2e("server names", &["server-names"]),
-            e2e("pods", &["pods"]),
             Suite::new("packages", packages(root)),
         ],
         vec![
@@ -112,6 +106,12 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             e2e("beside etcd", &["beside-etcd"]),
             e2e("dashboard", &["dashboard"]),
             e2e("manual", &["manual"]),
+            e2e("failpoints", &["failpoints"]),
+            e2e("data from etcd", &["from-etcd"]),
+            e2e("conversions", &["in-place", "--only=round-trips,refusals"]),
+            e2e("certificates", &["tls"]),
+            e2e("server names", &["server-names"]),
+            e2e("pods", &["pods"]),
         ],
     ]);
     if let Some(cache) = &cache {
