@@ -4,6 +4,7 @@ pub(crate) mod hashes;
 mod untrimmed;
 
 use std::fmt;
+use std::panic::RefUnwindSafe;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, OnceLock, Weak};
@@ -35,6 +36,9 @@ pub struct View {
     pub(crate) flushed: i64,
     pub(crate) lent_names: OnceLock<Box<LentNames>>,
 }
+
+// Programs may rely on it. All that changes behind a reference are the lent names, which only grow.
+impl RefUnwindSafe for View {}
 
 impl View {
     /// Returns the last log entry whose effects are in this view.

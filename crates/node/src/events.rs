@@ -1,6 +1,7 @@
 //! How requests reach the node thread: [`NodeHandle`] sends events from any thread, and `NodeLoop`
 //! passes them to the driver.
 
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, OnceLock, Weak};
 
 use crate::queue::{Disconnected, QueueSender};
@@ -16,6 +17,10 @@ pub struct NodeHandle {
     events: EventSender,
     status: Arc<SharedStatus>,
 }
+
+// Programs may rely on these. A handle has only a queue and atomics; the node's state is not its own.
+impl UnwindSafe for NodeHandle {}
+impl RefUnwindSafe for NodeHandle {}
 
 /// Called with the index that must be applied before a read. Runs in a step of the node, or within
 /// the call, and must not block.
