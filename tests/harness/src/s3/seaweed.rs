@@ -6,6 +6,7 @@ use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
+use tokio::net::TcpStream;
 
 use super::{ACCESS_KEY, BUCKET, SECRET_KEY};
 use crate::clock::poll;
@@ -96,7 +97,8 @@ impl Seaweed {
             if !matches!(self.child.try_wait(), Ok(None)) {
                 return Some(false);
             }
-            pages::get(&self.endpoint(), "/status").await.ok()?;
+            // Not a page: the gateway would keep its connection open for two minutes.
+            TcpStream::connect(("127.0.0.1", self.port)).await.ok()?;
             let page = pages::ask(&filer, "PUT", &path, b"first").await.ok()?;
             (page.status / 100 == 2).then_some(true)
         });
