@@ -6,13 +6,18 @@
 mod access;
 mod clusters;
 mod continuous_backup;
+mod directories;
 mod durability;
 mod http;
+mod joining;
 mod limits;
 mod programs;
 mod proxying;
 mod running;
+mod settings;
+mod space;
 mod undo;
+mod verdicts;
 
 const FERROD: &str = env!("CARGO_BIN_EXE_ferrod-under-test");
 const FERROCTL: &str = env!("CARGO_BIN_EXE_ferroctl-under-test");

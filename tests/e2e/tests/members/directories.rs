@@ -1,0 +1,1 @@
+//! Data directories that are damaged, replaced or lost, and the way out of each refusal.

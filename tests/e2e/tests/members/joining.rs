@@ -1,0 +1,1 @@
+//! Members that found, join and reach a cluster.

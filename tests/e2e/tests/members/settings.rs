@@ -1,0 +1,1 @@
+//! Settings and requests at the edge of what etcd accepts.

@@ -1,0 +1,1 @@
+//! Full disks, the quota, and what health reports about them.

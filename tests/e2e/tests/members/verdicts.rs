@@ -1,0 +1,1 @@
+//! What happens to a member whose state differs from that of the others.
