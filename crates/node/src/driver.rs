@@ -6,6 +6,7 @@
 //! there is little load.
 
 mod applier;
+mod commit_watch;
 mod entry_latencies;
 mod idle_work;
 mod permits;
@@ -19,6 +20,7 @@ use std::time::Duration;
 
 use self::applier::ApplyJob;
 pub(crate) use self::applier::{Applier, ApplyLoop};
+use self::commit_watch::CommitWatch;
 use self::entry_latencies::EntryLatencies;
 use self::idle_work::IdleWork;
 use self::permits::Permits;
@@ -73,6 +75,7 @@ pub(crate) struct Driver<S, T> {
     /// When to campaign in place of a leader whose connections have closed.
     campaign_at: Option<Duration>,
     stalls: Stalls,
+    commits: CommitWatch,
     latencies: EntryLatencies,
     /// Until when a stopping member waits for another one to lead; `None` while it does not stop.
     successor_deadline: Option<Duration>,
@@ -112,6 +115,7 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
             next_tick: Duration::ZERO,
             campaign_at: None,
             stalls: Stalls::default(),
+            commits: CommitWatch::default(),
             latencies: EntryLatencies::default(),
             successor_deadline: None,
             idle_work: IdleWork::default(),
@@ -218,6 +222,9 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
     /// until the core has handled them.
     fn receive(&mut self, messages: Vec<PeerMessage>, permit: Option<Permit>, now: Duration) {
         for message in &messages {
+            if let PeerBody::HeartbeatResponse { .. } = message.body {
+                self.commits.heard(message.from, now);
+            }
             if let PeerBody::Accepted { index, .. } = message.body
                 && let Some(took) = self.latencies.accepted(message.from, index, now)
             {
@@ -279,8 +286,10 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
             patience * APPLY_PATIENCE
         };
         let applying = applying.checked_sub(apply_patience);
-        if self.stalls.has_changed(applying.is_some()) {
-            self.inputs.push(Input::Stalled(applying.is_some()));
+        self.watch_commits(now);
+        let stalled = applying.is_some() || self.commits.abstains(now);
+        if self.stalls.has_changed(stalled) {
+            self.inputs.push(Input::Stalled(stalled));
         }
         let Some(late) = writing.checked_sub(patience).max(applying) else {
             return;
@@ -292,6 +301,26 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
             } else {
                 Input::TransferLeader(None)
             });
+        }
+    }
+
+    /// A leader whose entries do not reach the others blocks the cluster too.
+    fn watch_commits(&mut self, now: Duration) {
+        let waited = self
+            .commits
+            .observe(now, self.core.committed(), self.core.last_index());
+        self.status.set_uncommitted_for(waited);
+        if waited.is_zero() {
+            return;
+        }
+        let (leader, members) = (self.core.soft_state().leader, self.core.conf_state());
+        let mut others = self.core.progress().unwrap_or_default();
+        others.retain(|other| other.member != leader && members.voters.contains(&other.member));
+        if self
+            .commits
+            .steps_down(now, &others, self.election_timeout())
+        {
+            self.inputs.push(Input::StepDown);
         }
     }
 

@@ -84,6 +84,13 @@ impl NodeHandle {
         self.status.read()
     }
 
+    /// For how long entries have waited in the log while none was committed, as of the last tick.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn uncommitted_for(&self) -> std::time::Duration {
+        self.status.uncommitted_for()
+    }
+
     /// Whether the member has stopped, by itself or on request.
     #[must_use]
     pub fn is_stopped(&self) -> bool {

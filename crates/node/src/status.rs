@@ -58,6 +58,7 @@ pub(crate) struct SharedStatus {
     blocked: AtomicBool,
     /// The time at which the current write has begun, in nanoseconds plus one; 0 without one.
     writing: AtomicU64,
+    uncommitted_millis: AtomicU64,
     recovering: AtomicBool,
     stopped: AtomicBool,
 }
@@ -154,6 +155,15 @@ impl SharedStatus {
         let nanos = |since: Duration| u64::try_from(since.as_nanos()).unwrap_or(u64::MAX - 1) + 1;
         self.writing
             .store(since.map_or(0, nanos), Ordering::Release);
+    }
+
+    pub(crate) fn uncommitted_for(&self) -> Duration {
+        Duration::from_millis(self.uncommitted_millis.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn set_uncommitted_for(&self, waited: Duration) {
+        let millis = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
+        self.uncommitted_millis.store(millis, Ordering::Relaxed);
     }
 
     pub(crate) fn set_recovering(&self, recovering: bool) {

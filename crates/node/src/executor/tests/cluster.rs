@@ -47,6 +47,8 @@ pub(super) struct Cluster {
     pub(super) cut_off: Vec<MemberId>,
     /// The first member of each pair does not receive messages from the second.
     pub(super) cut_links: BTreeSet<(MemberId, MemberId)>,
+    /// No message with an entry that has this payload arrives.
+    pub(super) undeliverable: Option<Bytes>,
     /// Whether snapshots are delayed.
     pub(super) copies_wait: bool,
 }
@@ -110,6 +112,7 @@ impl Cluster {
             proposals: 0,
             cut_off: Vec::new(),
             cut_links: BTreeSet::new(),
+            undeliverable: None,
             copies_wait: false,
         };
         let voter = |member: &MemberId| change(ConfChangeKind::AddVoter, *member);
@@ -317,7 +320,9 @@ impl Cluster {
         let (from, to) = (message.from, message.to);
         let is_cut = self.cut_off.contains(&from)
             || self.cut_off.contains(&to)
-            || self.cut_links.contains(&(from, to));
+            || self.cut_links.contains(&(from, to))
+            || matches!(&message.body, PeerBody::Append { entries, .. }
+                if entries.iter().any(|entry| Some(&entry.payload) == self.undeliverable.as_ref()));
         // A machine may not be started yet, or not exist any more, while its member is in the
         // cluster.
         let receiver = self.sites.get(&to);
