@@ -34,6 +34,8 @@
 //! ```
 
 pub mod fetch;
+#[doc(hidden)]
+pub mod internal;
 pub mod waiting;
 
 mod backoff;
@@ -65,6 +67,7 @@ mod reverse;
 mod reverse_calls;
 mod route;
 mod service;
+mod sizes;
 mod snapshot;
 mod snapshot_storage;
 mod suspicion;

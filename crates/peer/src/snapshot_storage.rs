@@ -11,6 +11,8 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tonic::Status;
 
+use crate::sizes::MESSAGE_BYTES_MAX;
+
 /// The storage from which snapshots are exported, and into which they are received.
 pub struct SnapshotStorage {
     pub(crate) views: Views,
@@ -35,13 +37,10 @@ pub(crate) struct EtcdSnapshotFile {
 /// etcd's file has free pages, and grows in steps of up to this size.
 const ETCD_GROWTH_BYTES: u64 = 1 << 30;
 
-/// Lower limit of the size of a chunk, because the limit of requests may have been higher when a
-/// row was written.
-const CHUNK_BYTES_MIN: usize = 64 << 20;
-
-/// Limit of the size of a received chunk, for this limit of the size of a request.
+/// Limit of the size of a received chunk. The local limit of requests cannot lower it, because a row
+/// may have been written under another one.
 pub(crate) fn chunk_bytes_max(request_bytes_max: usize) -> usize {
-    CHUNK_BYTES_MIN.max(4 * request_bytes_max)
+    MESSAGE_BYTES_MAX.max(request_bytes_max)
 }
 
 impl SnapshotStorage {

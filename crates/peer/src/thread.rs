@@ -35,7 +35,7 @@ use super::link::PeerLink;
 use super::received::{CountingStream, ReceivedBytes};
 use super::service::PeerService;
 use super::snapshot::{self, SchedulerCommand, SnapshotScheduler};
-use super::{etcd, pages};
+use super::{etcd, pages, sizes};
 
 /// With the usual 16 KiB, each such part of entries or of a snapshot would be a system call.
 const FRAME_BYTES_MAX: u32 = 256 << 10;
@@ -330,7 +330,7 @@ where
 {
     Arc::new(move |request| {
         if is_grpc(&request) {
-            return calls.clone().call(request);
+            return calls.clone().call(request.map(sizes::limit_first_message));
         }
         let page = page(request);
         Box::pin(async move { Ok(page.await) })

@@ -370,8 +370,9 @@ impl SharedParts {
                 self.backend.clone(),
                 config.limits.request_bytes_max,
             )
-            .with_etcd_snapshots(&config.member_dir(), config.storage.quota.bytes()),
-            envelope_bytes_max: settings::envelope_bytes_max(config),
+            // The sender may have a higher quota.
+            .with_etcd_snapshots(&config.member_dir(), None),
+            envelope_bytes_max: ferrod_peer::internal::MESSAGE_BYTES_MAX,
         }
     }
 

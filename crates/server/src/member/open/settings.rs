@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ferrod_config::{Config, Gate, MemberUrl};
 use ferrod_node::{MemberId, Severity};
-use ferrod_peer::ENVELOPE_BYTES;
+use ferrod_peer::internal::ENTRY_BYTES_MAX;
 
 use ferrod_engine::{RequestLimits, flush_bytes_range};
 
@@ -49,13 +49,9 @@ pub(super) fn key_space(config: &Config) -> ferrod_mvcc::KeySpaceOptions {
     }
 }
 
-/// The largest envelope between members: other messages, with the largest batch of proposals or the
-/// largest request.
-pub(super) fn envelope_bytes_max(config: &Config) -> usize {
-    let limits = node_limits(config);
-    let batch = limits.batch_bytes_max.max(limits.message_bytes_max);
-    let largest = batch.max(limits.proposal_bytes_max) as usize;
-    2 * ENVELOPE_BYTES + largest + config.limits.request_bytes_max
+/// The largest request that this member proposes. All others accept its entry.
+fn request_bytes_max(config: &Config) -> usize {
+    config.limits.request_bytes_max.min(ENTRY_BYTES_MAX)
 }
 
 pub(super) fn node_config(
@@ -80,12 +76,13 @@ pub(super) fn node_config(
     }
 }
 
-/// The largest request must fit, even if another member accepts slightly larger ones.
+/// Only the member that receives a request judges its size, so a leader takes any forwarded one.
 fn node_limits(config: &Config) -> ferrod_node::NodeLimits {
     let limits = ferrod_node::NodeLimits::default();
-    let request = config.limits.request_bytes_max as u64;
+    let request = request_bytes_max(config) as u64;
     ferrod_node::NodeLimits {
-        proposal_bytes_max: limits.proposal_bytes_max.max(request),
+        proposal_bytes_max: ENTRY_BYTES_MAX as u64,
+        waiting_bytes_max: limits.waiting_bytes_max.max(2 * request),
         // A snapshot is sent at least twice as fast as the log grows, and the quota limits its
         // size.
         snapshot_catchup_bytes_max: match config.storage.quota.bytes() {
@@ -108,7 +105,7 @@ fn proposal_wait_ticks(config: &Config) -> u32 {
 
 pub(super) fn limits(config: &Config) -> RequestLimits {
     RequestLimits {
-        request_bytes_max: config.limits.request_bytes_max,
+        request_bytes_max: request_bytes_max(config),
         txn_ops_max: config.limits.txn_ops_max,
         quota_bytes: config.storage.quota.bytes(),
         quota_shown: config.storage.quota.reported(),
