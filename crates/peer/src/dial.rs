@@ -18,6 +18,7 @@ use super::encryption::{PeerDialer, PeerStream};
 use super::fetch;
 use super::link_error::LinkError;
 use super::received::{CountingStream, ReceivedBytes};
+use super::resolver::Resolver;
 
 /// HTTP/2 flow-control window. It is larger than the receive buffer of the system, which therefore
 /// sets the limit.
@@ -66,7 +67,7 @@ impl PeerDialer {
         // TLS and unix sockets are the business of the connector.
         let endpoint = Endpoint::from_shared(format!("http://{}", fetch::host(&url)));
         let endpoint = endpoint.map_err(|error| format!("{url}: {error}"))?;
-        let mut tcp = HttpConnector::new();
+        let mut tcp = HttpConnector::new_with_resolver(self.resolver().clone());
         tcp.set_local_address(self.local_address());
         let connector = Connector {
             tcp,
@@ -100,7 +101,7 @@ fn limit_unsent(_: &TcpStream) {}
 
 /// Opens connections to a URL, and counts the bytes that arrive on them.
 pub(crate) struct Connector {
-    tcp: HttpConnector,
+    tcp: HttpConnector<Resolver>,
     url: MemberUrl,
     dialer: PeerDialer,
     received: ReceivedBytes,

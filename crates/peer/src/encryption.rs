@@ -12,8 +12,9 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, TlsStream};
 use tokio_util::either::Either;
 
-use super::member_address;
+use super::member_address::AddressChecks;
 use super::received::WRITE_TIMEOUT;
+use super::resolver::Resolver;
 
 /// A connection with another member, with TLS or without.
 pub(crate) type PeerStream = Either<TcpStream, Box<TlsStream<Eager>>>;
@@ -25,12 +26,13 @@ const NO_CA: &str = "it is not known which CA the other members have; set --peer
 /// certificate always have room.
 const UNFINISHED_MAX: usize = 50;
 
-/// Opens connections to the URLs of other members. Clones share the certificates.
+/// Opens connections to the URLs of other members. Clones share the certificates and known addresses.
 #[derive(Debug, Clone)]
 pub struct PeerDialer {
     tls: Option<ClientTls>,
     local_address: Option<IpAddr>,
     write_timeout: Duration,
+    resolver: Resolver,
 }
 
 impl Default for PeerDialer {
@@ -47,6 +49,7 @@ impl PeerDialer {
             tls,
             local_address: None,
             write_timeout: WRITE_TIMEOUT,
+            resolver: Resolver::default(),
         }
     }
 
@@ -71,6 +74,10 @@ impl PeerDialer {
     /// The time without progress after which a connection is closed.
     pub(crate) fn write_timeout(&self) -> Duration {
         self.write_timeout
+    }
+
+    pub(crate) fn resolver(&self) -> &Resolver {
+        &self.resolver
     }
 
     /// The address from which to connect.
@@ -110,8 +117,8 @@ impl PeerDialer {
 /// TLS for the connections that other members open.
 pub struct PeerHandshakes {
     handshakes: Handshakes,
-    /// Whether the certificate of a member must be valid for the address from which it calls.
-    checks_address: bool,
+    /// Present if the certificate of a member must be valid for the address from which it calls.
+    address_checks: Option<AddressChecks>,
 }
 
 impl PeerHandshakes {
@@ -121,16 +128,18 @@ impl PeerHandshakes {
     pub fn new(tls: Arc<ServerTls>, checks_address: bool) -> PeerHandshakes {
         PeerHandshakes {
             handshakes: Handshakes::new(tls, UNFINISHED_MAX, "peer"),
-            checks_address,
+            address_checks: checks_address.then(AddressChecks::default),
         }
     }
 
     async fn accept(&self, stream: TcpStream, remote: SocketAddr) -> Option<PeerStream> {
         let stream = self.handshakes.accept(stream).await?;
         // A unix socket has no address.
-        if self.checks_address && !remote.ip().is_unspecified() {
+        if let Some(checks) = &self.address_checks
+            && !remote.ip().is_unspecified()
+        {
             let hosts = ClientHosts::of(stream.get_ref().1);
-            if let Err(error) = member_address::check(&hosts, remote.ip()).await {
+            if let Err(error) = checks.check(&hosts, remote.ip()).await {
                 tracing::warn!("remote-addr" = %remote, error, "rejected connection on peer endpoint");
                 return None;
             }

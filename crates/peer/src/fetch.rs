@@ -14,11 +14,12 @@ use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use tokio::net::{TcpSocket, TcpStream, lookup_host};
+use tokio::net::{TcpSocket, TcpStream};
 use tonic::body::Body;
 
 use super::encryption::PeerDialer;
 use super::received::{CountingStream, ReceivedBytes};
+use super::resolver::DNS_TIMEOUT;
 
 /// Limit of the size of a page.
 const PAGE_BYTES_MAX: usize = 4 << 20;
@@ -65,6 +66,18 @@ pub(crate) fn host(url: &MemberUrl) -> &str {
 }
 
 impl PeerDialer {
+    /// Looks up the hosts of these URLs, so that slow DNS does not use up the timeout of a request that
+    /// is sent only once. That request reports a failure.
+    #[doc(hidden)]
+    pub async fn look_up(&self, urls: &[MemberUrl]) {
+        let mut look_ups = Vec::new();
+        for url in urls.iter().filter(|url| !url.scheme().is_unix()) {
+            look_ups.push(self.resolver().resolve(url.host()));
+        }
+        let _late =
+            tokio::time::timeout(DNS_TIMEOUT, futures_util::future::join_all(look_ups)).await;
+    }
+
     /// Connects to a member over TCP or a unix socket.
     ///
     /// # Errors
@@ -73,18 +86,24 @@ impl PeerDialer {
         if url.scheme().is_unix() {
             return connect_unix(url.address()).await;
         }
-        let Some(local_address) = self.local_address() else {
-            return TcpStream::connect(url.address()).await;
-        };
+        let local_address = self.local_address();
         let mut failed = io::Error::other("the member has no address of the same kind as this one");
-        for address in lookup_host(url.address()).await? {
+        for mut address in self.resolver().resolve(url.host()).await? {
+            address.set_port(url.port().unwrap_or_default());
             let socket = match (address, local_address) {
-                (SocketAddr::V4(_), IpAddr::V4(_)) => TcpSocket::new_v4()?,
-                (SocketAddr::V6(_), IpAddr::V6(_)) => TcpSocket::new_v6()?,
+                (SocketAddr::V4(_), None | Some(IpAddr::V4(_))) => TcpSocket::new_v4(),
+                (SocketAddr::V6(_), None | Some(IpAddr::V6(_))) => TcpSocket::new_v6(),
                 _ => continue,
             };
-            socket.bind(SocketAddr::new(local_address, 0))?;
-            match socket.connect(address).await {
+            // The system may lack one of the two kinds of address.
+            let connecting = async move {
+                let socket = socket?;
+                if let Some(local_address) = local_address {
+                    socket.bind(SocketAddr::new(local_address, 0))?;
+                }
+                socket.connect(address).await
+            };
+            match connecting.await {
                 Ok(stream) => return Ok(stream),
                 Err(error) => failed = error,
             }

@@ -63,6 +63,7 @@ mod received_requests;
 mod recognize;
 mod replies;
 mod requests;
+mod resolver;
 mod reverse;
 mod reverse_calls;
 mod route;

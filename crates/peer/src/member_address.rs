@@ -3,19 +3,54 @@
 //! A stolen certificate is then useless on other machines. A certificate without any host is valid
 //! everywhere.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ferrod_tls::ClientHosts;
+use futures_util::StreamExt as _;
+use tokio::time::Instant;
 
-/// Timeout for the requests to DNS.
-const DNS_TIMEOUT: Duration = Duration::from_secs(10);
+use super::resolver::DNS_TIMEOUT;
 
-/// Checks that a certificate for these hosts may be used by a member at this address.
-///
-/// # Errors
-/// What to change.
-pub(crate) async fn check(hosts: &ClientHosts, caller: IpAddr) -> Result<(), String> {
+/// Time for which a check that has passed is not repeated.
+const VALIDITY: Duration = Duration::from_secs(30);
+/// Limit of the names of one certificate that are looked up at the same time.
+const LOOK_UPS_MAX: usize = 16;
+
+/// Checks callers, and remembers for a while who has passed. If DNS is slow, a caller gives up before
+/// its check ends, and its next attempt needs the result.
+#[derive(Default)]
+pub(crate) struct AddressChecks {
+    passed: Mutex<BTreeMap<NamedAddress, Instant>>,
+}
+
+/// An address, with the names of a certificate.
+type NamedAddress = (IpAddr, Vec<String>);
+
+impl AddressChecks {
+    /// Checks that a certificate for these hosts may be used by a member at this address.
+    ///
+    /// # Errors
+    /// What to change.
+    pub(crate) async fn check(&self, hosts: &ClientHosts, caller: IpAddr) -> Result<(), String> {
+        // Only what DNS has said holds for other certificates with the same names.
+        if hosts.names.is_empty() || hosts.addresses.contains(&caller) {
+            return check(hosts, caller).await;
+        }
+        let passed = || self.passed.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = (caller, hosts.names.clone());
+        passed().retain(|_, at| at.elapsed() < VALIDITY);
+        if !passed().contains_key(&key) {
+            check(hosts, caller).await?;
+            passed().insert(key, Instant::now());
+        }
+        Ok(())
+    }
+}
+
+async fn check(hosts: &ClientHosts, caller: IpAddr) -> Result<(), String> {
     let ClientHosts { addresses, names } = hosts;
     let is_for_all = addresses.is_empty() && names.is_empty();
     if is_for_all || addresses.contains(&caller) || is_named(names, caller).await {
@@ -43,15 +78,12 @@ async fn is_named(names: &[String], caller: IpAddr) -> bool {
     if names.is_empty() {
         return false;
     }
-    let forward = async {
-        for name in names.iter().filter(|name| !name.starts_with("*.")) {
-            let found = tokio::net::lookup_host((name.as_str(), 0)).await;
-            if found.is_ok_and(|mut found| found.any(|place| place.ip() == caller)) {
-                return true;
-            }
-        }
-        false
-    };
+    let mut hosts = names.to_vec();
+    hosts.retain(|name| !name.starts_with("*."));
+    let forward = futures_util::stream::iter(hosts)
+        .map(move |host| leads_to(host, caller))
+        .buffer_unordered(LOOK_UPS_MAX)
+        .any(std::future::ready);
     let reverse = async {
         let found = ferrod_srv::names_of(caller).await.unwrap_or_default();
         let is_listed = |host: &String| names.iter().any(|name| fits(name, host));
@@ -65,7 +97,15 @@ async fn is_named(names: &[String], caller: IpAddr) -> bool {
         }
     };
     let found = tokio::time::timeout(DNS_TIMEOUT, found).await;
+    if found.is_err() {
+        tracing::warn!(%caller, "DNS did not answer for the names in the certificate of a peer");
+    }
     found.unwrap_or(false)
+}
+
+async fn leads_to(host: String, caller: IpAddr) -> bool {
+    let found = tokio::net::lookup_host((host, 0)).await;
+    found.is_ok_and(|mut found| found.any(|place| place.ip() == caller))
 }
 
 /// Whether a name of a certificate is that of a host. Unlike elsewhere, a wildcard stands for any

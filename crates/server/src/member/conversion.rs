@@ -81,6 +81,7 @@ async fn check_peers(member: &EtcdMember, dialer: &PeerDialer) -> Result<(), Str
 }
 
 async fn check_peer(url: MemberUrl, has_auth: bool, dialer: &PeerDialer) -> Result<(), String> {
+    dialer.look_up(std::slice::from_ref(&url)).await;
     let page = dialer.page(&url, "/version", VERSION_TIMEOUT).await;
     let versions = page.map_err(|error| error_chain(&error)).and_then(|page| {
         serde_json::from_slice::<PeerVersions>(&page.body).map_err(|error| error.to_string())

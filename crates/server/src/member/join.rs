@@ -15,6 +15,7 @@ use ferrod_logging::error_chain;
 use ferrod_node::MemberId;
 use ferrod_peer::{PeerDialer, has_lived};
 use ferrod_store::Member;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 
 use super::same_addresses::{
     AddressComparison, PATIENCE, RETRY_PAUSE, compare_addresses, have_same_addresses,
@@ -47,6 +48,7 @@ pub(super) async fn identify(config: &Config, dialer: &PeerDialer) -> Result<New
     let initial = config
         .initial_cluster()
         .map_err(|error| Error::Start(error.to_string()))?;
+    dialer.look_up(&others(&initial)).await;
     match config.cluster.state {
         ClusterState::New => begin(config, initial, dialer).await,
         ClusterState::Existing => join(config, initial, dialer).await,
@@ -269,28 +271,15 @@ async fn match_members(
     if initial.members.len() != running.members.len() {
         return Err("member count is unequal".to_owned().into());
     }
+    // All at once, because each look-up of a name may take seconds.
+    let found = running
+        .members
+        .iter()
+        .map(|member| find_in_flags(initial, member));
+    let found = futures_util::future::join_all(found).await;
     let mut local = None;
-    for member in &running.members {
-        let (mut found, mut lacks_name) = (None, false);
-        for candidate in &initial.members {
-            match compare_urls(&candidate.peer_urls, &member.peer_urls).await {
-                AddressComparison::Same => {
-                    found = Some(candidate.id);
-                    break;
-                }
-                AddressComparison::Different => {}
-                AddressComparison::Unknown => lacks_name = true,
-            }
-        }
-        let Some(found) = found else {
-            let why = format!(
-                "PeerURLs: no match found for existing member ({:x}, [{}]), last resolver error (<nil>)",
-                member.id,
-                member.peer_urls.join(" ")
-            );
-            return Err(Mismatch { why, lacks_name });
-        };
-        if found == initial.local {
+    for (member, found) in running.members.iter().zip(found) {
+        if found? == initial.local {
             local = Some(MemberId(member.id));
         }
     }
@@ -299,6 +288,33 @@ async fn match_members(
             .to_owned()
             .into()
     })
+}
+
+/// The id that a member of the cluster has by the flags. Equal texts match without a wait for DNS.
+async fn find_in_flags(initial: &InitialCluster, member: &Member) -> Result<MemberId, Mismatch> {
+    let candidates = initial.members.iter();
+    let mut comparisons: FuturesUnordered<_> = candidates
+        .map(|candidate| async move {
+            (
+                candidate.id,
+                compare_urls(&candidate.peer_urls, &member.peer_urls).await,
+            )
+        })
+        .collect();
+    let mut lacks_name = false;
+    while let Some((id, comparison)) = comparisons.next().await {
+        match comparison {
+            AddressComparison::Same => return Ok(id),
+            AddressComparison::Different => {}
+            AddressComparison::Unknown => lacks_name = true,
+        }
+    }
+    let why = format!(
+        "PeerURLs: no match found for existing member ({:x}, [{}]), last resolver error (<nil>)",
+        member.id,
+        member.peer_urls.join(" ")
+    );
+    Err(Mismatch { why, lacks_name })
 }
 
 /// Compares the URLs of a member in the flags with those in the cluster.

@@ -32,7 +32,7 @@ pub(super) async fn compare_addresses(
     if ours.len() != theirs.len() {
         return AddressComparison::Different;
     }
-    match (look_up(ours).await, look_up(theirs).await) {
+    match tokio::join!(look_up(ours), look_up(theirs)) {
         (Some(ours), Some(theirs)) if ours == theirs => AddressComparison::Same,
         (Some(_), Some(_)) => AddressComparison::Different,
         _ => AddressComparison::Unknown,
