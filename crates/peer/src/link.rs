@@ -358,13 +358,18 @@ impl PeerLink {
             return;
         }
         refusal.text.clone_into(&mut self.last_error);
+        let error = match refusal.reason() {
+            // Start scripts wait for exactly this text.
+            Reason::Cluster => "cluster ID mismatch",
+            _ => &refusal.text,
+        };
         tracing::error!(
             "remote-peer-id" = %self.peer.id,
             "remote-peer-cluster-id" = %format!("{:x}", refusal.cluster),
             "remote-peer-answers-as" = %MemberId(refusal.member),
             "local-member-id" = %self.context.local,
             "local-member-cluster-id" = %self.context.cluster_id,
-            error = refusal.text,
+            error,
             "{}",
             log_message(refusal.reason())
         );

@@ -40,7 +40,8 @@ enum StreamError {
     Broken(String),
     #[error("the peer runs ferrod")]
     Ferrod,
-    #[error("cluster ID mismatch: the peer belongs to {0:x}")]
+    /// Start scripts wait for exactly this text.
+    #[error("cluster ID mismatch")]
     Cluster(u64),
     #[error(transparent)]
     Unmet(#[from] UnmetEtcd),
@@ -140,7 +141,11 @@ impl EtcdLink<'_> {
     }
 
     fn refuse(&self, error: &StreamError) {
-        tracing::error!("remote-peer-id" = %self.peer.id, %error, "refused a remote peer that runs etcd");
+        let cluster = match error {
+            StreamError::Cluster(cluster) => Some(format!("{cluster:x}")),
+            _ => None,
+        };
+        tracing::error!("remote-peer-id" = %self.peer.id, "remote-peer-cluster-id" = cluster, %error, "refused a remote peer that runs etcd");
         if self.context.newcomer.is_newcomer()
             && matches!(error, StreamError::Unmet(UnmetEtcd::Release(_)))
         {
