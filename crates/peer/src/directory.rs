@@ -11,6 +11,7 @@ use ferrod_node::{MemberId, PeerBody, PeerMessage, Refusal};
 use ferrod_store::{ClusterLevel, Members};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, mpsc, watch};
+use tonic::transport::Channel;
 
 use super::inbox::Inbox;
 use super::kinds::PeerKinds;
@@ -39,6 +40,8 @@ pub struct Peer {
     urls: Mutex<Urls>,
     /// Outgoing messages of each lane.
     routes: [Route; 2],
+    /// The connection that this member has opened for raft, on which it also sends requests.
+    channel: watch::Sender<Option<Channel>>,
     /// Sends requests to a peer that can only be reached over its own connection.
     reverse_calls: Mutex<Option<Arc<ReverseCalls>>>,
     /// Takes the frames for the stream of each lane that the peer reads, if it runs etcd.
@@ -69,6 +72,15 @@ pub struct Peer {
     gone: watch::Sender<bool>,
     /// The peer was removed from the cluster, and its connections will be closed.
     was_removed: AtomicBool,
+}
+
+/// Lets requests use a connection until this is dropped.
+pub(crate) struct SharedChannel(watch::Sender<Option<Channel>>);
+
+impl Drop for SharedChannel {
+    fn drop(&mut self) {
+        self.0.send_replace(None);
+    }
 }
 
 struct Urls {
@@ -227,6 +239,7 @@ impl Peer {
             id,
             urls: Mutex::new(Urls { list, next: 0 }),
             routes: Lane::ALL.map(|lane| Route::new(lane.bytes_max())),
+            channel: watch::Sender::new(None),
             reverse_calls: Mutex::default(),
             etcd_streams: Default::default(),
             posting: tokio::sync::Mutex::default(),
@@ -325,6 +338,17 @@ impl Peer {
 
     pub(crate) fn route(&self, lane: Lane) -> &Route {
         &self.routes[lane as usize]
+    }
+
+    /// Offers a connection that the peer has accepted for requests.
+    pub(crate) fn share_channel(&self, channel: Channel) -> SharedChannel {
+        self.channel.send_replace(Some(channel));
+        SharedChannel(self.channel.clone())
+    }
+
+    /// That connection, while there is one.
+    pub(crate) fn channel(&self) -> watch::Receiver<Option<Channel>> {
+        self.channel.subscribe()
     }
 
     /// Sends requests to the peer, if only its own connections reach it.

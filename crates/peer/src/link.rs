@@ -12,6 +12,7 @@ use http::uri::PathAndQuery;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tonic::client::Grpc;
+use tonic::transport::Channel;
 use tonic::{Request, Status, Streaming};
 use tonic_prost::ProstCodec;
 
@@ -50,6 +51,7 @@ pub(crate) struct PeerLink {
 
 /// A connection that both members have accepted.
 struct Accepted {
+    channel: Channel,
     replies: Streaming<Reply>,
     received: ReceivedBytes,
     /// Responses of this member to requests of the peer.
@@ -173,6 +175,9 @@ impl PeerLink {
         );
         self.peer.route(self.lane).own_opened();
         self.context.report_connection(&self.peer, self.lane);
+        // On the other lane, a request would wait behind entries.
+        let _shared =
+            (self.lane == Lane::Urgent).then(|| self.peer.share_channel(accepted.channel.clone()));
         let ended = self.receive(&mut accepted).await;
         drop(connected);
         ended
@@ -253,8 +258,8 @@ impl PeerLink {
         let (context, peer) = (self.context.clone(), self.peer.clone());
         let writer = LinkWriter::new(context, peer, self.lane, self.last_ping.clone(), to_send);
         let calling = async {
-            let mut grpc =
-                Grpc::new(channel).max_decoding_message_size(self.context.envelope_bytes_max);
+            let mut grpc = Grpc::new(channel.clone())
+                .max_decoding_message_size(self.context.envelope_bytes_max);
             let ready = grpc.ready().await;
             ready.map_err(|error| Status::unavailable(error.to_string()))?;
             let codec = ProstCodec::<OutgoingEnvelope, Reply>::default();
@@ -277,6 +282,7 @@ impl PeerLink {
         // The peer sends messages only after this.
         let _fits = responses.try_send(Content::Ping(Ping { number: 0 }));
         Ok(Accepted {
+            channel,
             replies,
             received,
             responses,

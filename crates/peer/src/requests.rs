@@ -2,6 +2,9 @@
 //! answer. A recovering member sends them to all members.
 //!
 //! Unlike a raft message, a request can be repeated, and the caller waits for the response.
+//!
+//! A request uses the connection that raft has, if there is one. A new one may be impossible, for
+//! example after a certificate has expired.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -204,7 +207,8 @@ impl LeaderClient {
         if self.directory.kinds().is_etcd(leader) {
             return self.call_etcd(leader, content, self.timeout).await;
         }
-        if let Some(response) = self.call_in_reverse(leader, &content, self.timeout).await {
+        let deadline = tokio::time::Instant::now() + self.timeout;
+        if let Some(response) = self.call_connected(leader, &content, self.timeout).await {
             return Ok(response?);
         }
         let client = self.client(leader)?;
@@ -213,7 +217,7 @@ impl LeaderClient {
             to: leader.0,
             content: Some(content),
         };
-        let calling = tokio::time::timeout(self.timeout, call(client, request)).await;
+        let calling = tokio::time::timeout_at(deadline, call(client, request)).await;
         let response =
             calling.unwrap_or_else(|_| Err(Status::unavailable("the leader does not answer")));
         if response.is_err() {
@@ -237,7 +241,7 @@ impl LeaderClient {
         if self.directory.kinds().is_etcd(to) {
             return self.call_etcd(to, content, timeouts.response).await;
         }
-        match self.call_in_reverse(to, &content, timeouts.response).await {
+        match self.call_connected(to, &content, timeouts.response).await {
             Some(response) => Ok(response?),
             None => {
                 let dialer = &self.dialer;
@@ -263,23 +267,35 @@ impl LeaderClient {
         peer.next_member_url().map_err(Status::unavailable)
     }
 
-    /// Sends a request over a connection that the member has opened. Returns `None` if this member
-    /// has its own connection, or there is none.
-    async fn call_in_reverse(
+    /// Sends a request over the connection that carries raft's messages, whichever member has opened
+    /// it. Returns `None` if there is none, or that of this member ends before the response.
+    async fn call_connected(
         &self,
         to: MemberId,
         content: &peer_request::Content,
         timeout: Duration,
     ) -> Option<Result<PeerResponse, Status>> {
-        let calls = self.directory.get(to)?.reverse_calls()?;
+        let peer = self.directory.get(to)?;
         let request = PeerRequest {
             cluster: self.cluster.0,
             to: to.0,
             content: Some(content.clone()),
         };
-        let response = tokio::time::timeout(timeout, calls.call(request)).await;
-        let silent = |_| Err(Status::unavailable("the member does not answer"));
-        Some(response.unwrap_or_else(silent))
+        let calling = async {
+            if let Some(calls) = peer.reverse_calls() {
+                return Some(calls.call(request).await);
+            }
+            let mut shared = peer.channel();
+            let channel = shared.borrow_and_update().clone()?;
+            tokio::select! {
+                response = call(client_of(channel), request) => Some(response),
+                _ = shared.changed() => None,
+            }
+        };
+        let silent = |_| Some(Err(Status::unavailable("the member does not answer")));
+        tokio::time::timeout(timeout, calling)
+            .await
+            .unwrap_or_else(silent)
     }
 
     fn client(&self, leader: MemberId) -> Result<PeerClient<Channel>, Status> {
