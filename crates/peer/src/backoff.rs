@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 const FIRST: Duration = Duration::from_millis(20);
-const LONGEST: Duration = Duration::from_secs(1);
+/// A founder listens for this long, also to earlier releases, so it must not change.
+pub(crate) const LONGEST: Duration = Duration::from_secs(1);
 
 /// Exponential backoff with a limit. Each pause is shortened at random by up to half, so that
 /// members that lost their connections together do not reconnect together.

@@ -28,7 +28,7 @@ use ferrod_recovery::Origin;
 pub const ENVELOPE_BYTES: usize = 1 << 20;
 
 /// Interval of checking the applied index.
-const APPLIED_POLL: Duration = Duration::from_millis(10);
+pub(crate) const APPLIED_POLL: Duration = Duration::from_millis(10);
 
 /// State that all tasks of the peer thread share.
 pub struct PeerContext {

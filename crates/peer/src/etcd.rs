@@ -27,7 +27,7 @@ use ferrod_config::MemberUrl;
 use super::encryption::PeerDialer;
 pub use frames::{EtcdStream, FrameDecoder};
 pub(crate) use hash_page::hash_page;
-pub(crate) use headers::{from_member, named};
+pub(crate) use headers::{caller, from_member, named};
 pub(crate) use link::{detect, run as run_link};
 pub use message::EtcdMessageError;
 pub(crate) use message::{decode_snapshot, encode_snapshot};

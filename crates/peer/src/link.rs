@@ -16,7 +16,7 @@ use tonic::transport::Channel;
 use tonic::{Request, Status, Streaming};
 use tonic_prost::ProstCodec;
 
-use super::backoff::Backoff;
+use super::backoff::{self, Backoff};
 use super::context::PeerContext;
 use super::dial::{PeerChannel, dial};
 use super::directory::Peer;
@@ -29,12 +29,10 @@ use super::suspicion::FailedDials;
 use super::writer::{LastPing, LinkWriter};
 use super::{etcd, levels, newcomer, protocol, requests, snapshot};
 
-/// [`OutgoingEnvelope`] and the envelope of that call are the same bytes.
-const TALK: &str = "/ferrod.peer.v1.Peer/Talk";
 /// Limit of responses to requests of the peer that wait to be sent.
 const RESPONSES_MAX: usize = 16;
 /// Pause after a refusal. Most reasons only change when an administrator acts.
-const REFUSED_PAUSE: Duration = Duration::from_secs(1);
+const REFUSED_PAUSE: Duration = backoff::LONGEST;
 /// Interval of measuring the round trip time.
 const SAMPLE_PERIOD: Duration = Duration::from_secs(30);
 
@@ -262,8 +260,9 @@ impl PeerLink {
                 .max_decoding_message_size(self.context.envelope_bytes_max);
             let ready = grpc.ready().await;
             ready.map_err(|error| Status::unavailable(error.to_string()))?;
+            // This envelope and that of the call are the same bytes.
             let codec = ProstCodec::<OutgoingEnvelope, Reply>::default();
-            let path = PathAndQuery::from_static(TALK);
+            let path = PathAndQuery::from_static(protocol::TALK);
             grpc.streaming(Request::new(writer.envelopes()), path, codec)
                 .await
         };

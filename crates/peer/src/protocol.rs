@@ -21,6 +21,8 @@ pub(crate) const PROTOCOL_MIN: u32 = 1;
 
 const _: () = assert!(PROTOCOL_MIN <= PROTOCOL);
 
+/// The call that carries raft's messages.
+pub(crate) const TALK: &str = "/ferrod.peer.v1.Peer/Talk";
 /// Time within which a caller must send its hello.
 pub(crate) const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 /// Limit of the size of a hello, which contains only a few names and URLs.

@@ -97,6 +97,9 @@ impl InboundStream {
         let Some(hello) = self.hello().await else {
             return;
         };
+        if self.context.yields_to((&hello).into()).boxed().await {
+            return;
+        }
         if hello.newcomer {
             self.context.caught_up().await;
         }

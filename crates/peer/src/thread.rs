@@ -10,13 +10,13 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use ferrod_http::listener::{Acceptor, BoundListener, ConnectionLimit, is_temporary};
-use ferrod_http::reply::Reply;
+use ferrod_http::reply::{self, Reply};
 use ferrod_http::{is_grpc, tolerate_resets};
 use ferrod_node::MemberId;
 use ferrod_proto::peer::peer_server::{Peer, PeerServer};
 use futures_util::FutureExt as _;
 use http::header::CONNECTION;
-use http::{HeaderValue, Request, Response};
+use http::{HeaderValue, Request, Response, StatusCode};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -297,6 +297,14 @@ async fn answer_http(
     open: &Arc<()>,
 ) -> Response<Body> {
     let whole = |reply: Reply| reply.map(Body::new);
+    if let Some(caller) = etcd::caller(request.headers())
+        && context.yields_to(caller).boxed().await
+    {
+        return whole(reply::text(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "the member is stopping\n",
+        ));
+    }
     let of_etcd = match request.uri().path() {
         "/raft" => etcd::post(context, request).await.map(whole),
         "/raft/snapshot" => snapshot::receive_from_etcd(context, request)

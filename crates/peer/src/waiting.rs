@@ -40,9 +40,16 @@ pub async fn wait(listener: Acceptor, handshakes: Option<Arc<PeerHandshakes>>, i
     let page = |_| async {
         reply::text(StatusCode::SERVICE_UNAVAILABLE, format!("{WHY}\n")).map(Body::new)
     };
-    let answer = thread::answer_by(calls, page);
-    // Dropped with this future, because the answers are wrong as soon as the member has a log
-    // again.
+    serve(listener, handshakes, thread::answer_by(calls, page)).await;
+}
+
+/// Serves the peer port of a member without a log, until the future is dropped or the socket fails.
+pub(crate) async fn serve(
+    listener: Acceptor,
+    handshakes: Option<Arc<PeerHandshakes>>,
+    answer: Arc<thread::PeerRequestHandler>,
+) {
+    // Dropped with this future, because the answers are wrong as soon as the member has a log.
     let mut answering = JoinSet::new();
     while let Ok((stream, remote)) = thread::accept(&listener).await {
         while answering.try_join_next().is_some() {}

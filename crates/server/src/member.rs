@@ -179,8 +179,8 @@ async fn start(config: &Config, join: JoinByDiscovery) -> Result<Started, Error>
     let config = discovered.as_ref().unwrap_or(config);
     announce::start(config, runtimes_count, initialized);
     let new = match initialized {
-        true => None,
-        false => Some(join::identify(config, listeners.dialer()).await?),
+        true => join::check_data(config).map(|()| None)?,
+        false => Some(join::identify(config, &listeners).await?),
     };
     let first_count = new.as_ref().map_or(0, |new| new.first.len());
     let dir = DataDir::claim(&config.directories(), marker.is_some())?;

@@ -5,6 +5,7 @@ use ferrod_config::version::{ETCD_MIN_CLUSTER_VERSION, ETCD_VERSION};
 use http::header::{HOST, SERVER, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, request};
 
+use crate::caller::Caller;
 use crate::context::PeerContext;
 use crate::fetch;
 
@@ -20,6 +21,9 @@ const OWN_NAME: HeaderValue = HeaderValue::from_static("ferrod");
 
 /// Limit of the length of a version, which is stored and shown.
 const VERSION_BYTES_MAX: usize = 64;
+
+/// Limit of the length of the URLs of an unknown caller.
+const URLS_BYTES_MAX: usize = 4 << 10;
 
 /// Begins a request to a peer URL.
 pub(super) fn request(method: Method, url: &MemberUrl, path: &str) -> request::Builder {
@@ -75,4 +79,24 @@ pub(super) fn version_of_etcd(headers: &HeaderMap) -> Option<&str> {
 /// The id of a member or a cluster in a header.
 pub(super) fn id(headers: &HeaderMap, name: &HeaderName) -> Option<u64> {
     u64::from_str_radix(headers.get(name)?.to_str().ok()?, 16).ok()
+}
+
+/// The peer URLs that a caller names.
+pub(super) fn urls(headers: &HeaderMap) -> Vec<String> {
+    let urls = headers.get(PEER_URLS).and_then(|urls| urls.to_str().ok());
+    let urls = urls.filter(|urls| urls.len() <= URLS_BYTES_MAX);
+    let urls = urls.into_iter().flat_map(|urls| urls.split(','));
+    urls.filter(|url| !url.is_empty())
+        .map(str::to_owned)
+        .collect()
+}
+
+/// The member that has sent a request with these headers, if one has.
+pub(crate) fn caller(headers: &HeaderMap) -> Option<Caller> {
+    id(headers, &FROM)?;
+    Some(Caller {
+        cluster: id(headers, &CLUSTER)?,
+        to: id(headers, &TO),
+        urls: urls(headers),
+    })
 }

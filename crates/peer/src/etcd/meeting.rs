@@ -11,7 +11,7 @@ use ferrod_store::ClusterLevel;
 use futures_util::FutureExt as _;
 use http::{HeaderMap, StatusCode};
 
-use super::headers::{self, CLUSTER, FROM, PEER_URLS};
+use super::headers::{self, CLUSTER, FROM};
 use crate::context::PeerContext;
 use crate::directory::Peer;
 use crate::lane::Lane;
@@ -19,9 +19,6 @@ use crate::lane::Lane;
 /// The two texts by which etcd recognises a refusal.
 const INCOMPATIBLE: &str = "incompatible version\n";
 const OTHER_CLUSTER: &str = "cluster ID mismatch\n";
-
-/// Limit of the length of the URLs of an unknown caller.
-const URLS_BYTES_MAX: usize = 4 << 10;
 
 /// Why an etcd is not listened to.
 #[derive(Debug, thiserror::Error)]
@@ -141,7 +138,8 @@ impl PeerContext {
         if from.is_some_and(|from| self.is_removed(from)) {
             return Err(reply::text(StatusCode::GONE, "removed member\n"));
         }
-        let Some(peer) = from.and_then(|from| self.directory.add(from, &urls(headers))) else {
+        let Some(peer) = from.and_then(|from| self.directory.add(from, &headers::urls(headers)))
+        else {
             return Err(reply::text(
                 StatusCode::NOT_FOUND,
                 "error sender not found\n",
@@ -190,14 +188,4 @@ impl PeerContext {
         let permit = peer.inbox(lane).reserve(bytes, items).await;
         self.node.receive_all(messages, Box::new(permit));
     }
-}
-
-/// The peer URLs that a caller names.
-fn urls(headers: &HeaderMap) -> Vec<String> {
-    let urls = headers.get(PEER_URLS).and_then(|urls| urls.to_str().ok());
-    let urls = urls.filter(|urls| urls.len() <= URLS_BYTES_MAX);
-    let urls = urls.into_iter().flat_map(|urls| urls.split(','));
-    urls.filter(|url| !url.is_empty())
-        .map(str::to_owned)
-        .collect()
 }

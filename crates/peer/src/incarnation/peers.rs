@@ -64,6 +64,11 @@ impl PeerIncarnations {
         })
     }
 
+    /// The member's directory.
+    pub(crate) fn dir(&self) -> &Path {
+        &self.dir
+    }
+
     /// The members of which a start was seen.
     pub(crate) fn members(&self) -> BTreeSet<u64> {
         self.known.lock().members.keys().copied().collect()

@@ -5,6 +5,7 @@
 //! flags, and the member gets the id that the cluster has assigned to its URLs.
 
 mod etcd_releases;
+mod founding;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,10 +18,12 @@ use ferrod_peer::{PeerDialer, has_lived};
 use ferrod_store::Member;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 
+use super::listeners::Listeners;
 use super::same_addresses::{
     AddressComparison, PATIENCE, RETRY_PAUSE, compare_addresses, have_same_addresses,
 };
 use crate::error::Error;
+pub(super) use founding::check_data;
 
 /// Timeout for the list of members when joining a cluster.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -44,19 +47,24 @@ pub(super) struct NewMember {
 ///
 /// # Errors
 /// If the flags do not agree with the cluster, or no member of the cluster answers.
-pub(super) async fn identify(config: &Config, dialer: &PeerDialer) -> Result<NewMember, Error> {
+pub(super) async fn identify(config: &Config, listeners: &Listeners) -> Result<NewMember, Error> {
+    let dialer = listeners.dialer();
     let initial = config
         .initial_cluster()
         .map_err(|error| Error::Start(error.to_string()))?;
     dialer.look_up(&others(&initial)).await;
-    match config.cluster.state {
-        ClusterState::New => begin(config, initial, dialer).await,
-        ClusterState::Existing => join(config, initial, dialer).await,
-    }
+    let new = match config.cluster.state {
+        ClusterState::New => begin(config, initial, listeners).await?,
+        ClusterState::Existing => join(config, initial, dialer).await?,
+    };
+    founding::forget(config)?;
+    Ok(new)
 }
 
 /// Cluster and members, as a running member reports them.
 pub(super) struct RunningCluster {
+    /// Where it was asked.
+    url: String,
     pub(super) cluster: ClusterId,
     pub(super) members: Vec<Member>,
 }
@@ -67,14 +75,14 @@ pub(super) struct RunningCluster {
 async fn begin(
     config: &Config,
     initial: InitialCluster,
-    dialer: &PeerDialer,
+    listeners: &Listeners,
 ) -> Result<NewMember, Error> {
     if let Err(mismatch) = initial.check_advertised(&config.advertise_peer_urls)
         && !have_same_addresses(&config.advertise_peer_urls, initial.local_urls()).await
     {
         return Err(Error::Start(mismatch.to_string()));
     }
-    let local = initial.local;
+    let (local, dialer) = (initial.local, listeners.dialer());
     let others = others(&initial);
     let asking = (
         answers(dialer, &others, NEW_TIMEOUT),
@@ -83,9 +91,7 @@ async fn begin(
     let (running, refused) = futures_util::future::join(asking.0, asking.1).await;
     refused?;
     if running.iter().any(|running| has_started(running, local)) {
-        return Err(Error::Start(format!(
-            "member {local} has already been bootstrapped"
-        )));
+        return Err(Error::Start(has_lived(local)));
     }
     if let Some(running) = running.iter().find(|running| awaits(running, &initial)) {
         return Err(Error::Start(format!(
@@ -93,6 +99,7 @@ async fn begin(
             running.cluster
         )));
     }
+    founding::check(config, &initial, &running, listeners).await?;
     Ok(NewMember {
         cluster: initial.id,
         local,
@@ -219,6 +226,7 @@ pub(super) async fn ask(
     match id {
         // A member that has just started may not know its own cluster yet.
         Some(id) if !members.is_empty() => Ok(RunningCluster {
+            url: url.as_str().to_owned(),
             cluster: ClusterId(id),
             members,
         }),

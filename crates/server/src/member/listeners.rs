@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use ferrod_config::{Config, MemberUrl};
 use ferrod_http::descriptors;
-use ferrod_http::listener::{Address, BoundListener, ConnectionLimit, SocketOptions, bind_all};
+use ferrod_http::listener::{
+    Acceptor, Address, BoundListener, ConnectionLimit, SocketOptions, bind_all,
+};
 use ferrod_http::{Access, Handshakes, Pages};
 use ferrod_peer::{PeerDialer, PeerHandshakes, waiting};
 use ferrod_tls::ServerTls;
@@ -24,6 +26,9 @@ use ferrod_engine::Engine;
 
 /// Limit of connections to each address that only serves metrics and health.
 const METRICS_CONNECTIONS_MAX: usize = 20;
+
+/// A socket for other members, with its TLS.
+type PeerSocket = (Acceptor, Option<Arc<PeerHandshakes>>);
 
 /// Bound sockets, which do not accept connections yet.
 pub(super) struct Listeners {
@@ -114,13 +119,23 @@ impl Listeners {
     /// As [`Listeners::serve_unavailable`].
     pub(super) fn answer_as_waiting(&self, identity: Identity) -> Result<JoinSet<()>, Error> {
         let mut waiting = JoinSet::new();
-        for listener in &self.peer {
-            let handshakes = self.peer_handshakes().filter(|_| listener.is_secure);
-            let listener = listener.try_clone();
-            let listener = listener.map_err(|source| Error::system("listen", source))?;
+        for (listener, handshakes) in self.peer_sockets()? {
             waiting.spawn(waiting::wait(listener, handshakes, identity).boxed());
         }
         Ok(waiting)
+    }
+
+    /// The sockets for other members, for a member that has no log.
+    ///
+    /// # Errors
+    /// If a socket cannot be duplicated.
+    pub(super) fn peer_sockets(&self) -> Result<Vec<PeerSocket>, Error> {
+        let socket = |listener: &BoundListener| {
+            let handshakes = self.peer_handshakes().filter(|_| listener.is_secure);
+            Ok((listener.try_clone()?, handshakes))
+        };
+        let sockets: io::Result<_> = self.peer.iter().map(socket).collect();
+        sockets.map_err(|source| Error::system("listen", source))
     }
 }
 

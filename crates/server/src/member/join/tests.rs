@@ -25,6 +25,7 @@ fn running(members: &[(u64, &str)]) -> RunningCluster {
         ..Member::default()
     });
     RunningCluster {
+        url: String::new(),
         cluster: ClusterId(9),
         members: members.collect(),
     }
