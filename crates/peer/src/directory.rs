@@ -159,7 +159,8 @@ impl PeerDirectory {
 
     /// Adds a member that is not in the applied log yet. Returns `None` if there are too many
     /// peers.
-    pub(crate) fn add(&self, id: MemberId, urls: &[String]) -> Option<Arc<Peer>> {
+    #[doc(hidden)]
+    pub fn add(&self, id: MemberId, urls: &[String]) -> Option<Arc<Peer>> {
         let mut peers = self.peers.write();
         if let Some(peer) = peers.get(&id) {
             return Some(peer.clone());

@@ -131,6 +131,7 @@ async fn live(
     }
     let members_count = opened.members_count().max(first_count);
     announce::server(&opened.engine);
+    let _first_contact = join::first_contact::start(config, &opened);
     let mut service =
         RunningMember::begin(config, &host, opened, listeners, initialized, members_count)?;
     held.is_closed = true;

@@ -5,6 +5,7 @@
 //! flags, and the member gets the id that the cluster has assigned to its URLs.
 
 mod etcd_releases;
+pub(super) mod first_contact;
 mod founding;
 
 use std::collections::BTreeSet;
