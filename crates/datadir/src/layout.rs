@@ -48,6 +48,12 @@ pub const RECOVERING: &str = "recovering";
 pub const REPLACING: &str = "replacing";
 /// In `member`: exists until the member has been found equal to the others.
 pub const UNCONFIRMED: &str = "unconfirmed";
+/// In `member`: exists from the verdict that the member's state differs until it is equal or replaced.
+#[doc(hidden)]
+pub const DIFFERS: &str = "differs";
+/// In `member`: exists once the member knows that another cluster runs in its place.
+#[doc(hidden)]
+pub const OTHER_CLUSTER: &str = "other-cluster";
 /// In `member`: the keys that are written through `/v2` and `/kv`.
 pub const HTTP_KEYS: &str = "http-keys";
 

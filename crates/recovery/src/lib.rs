@@ -24,6 +24,9 @@
 //! # Ok::<(), std::io::Error>(())
 //! ```
 
+mod condition;
+#[doc(hidden)]
+pub mod internal;
 mod marker;
 mod origin;
 mod recovery;
