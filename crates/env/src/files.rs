@@ -6,6 +6,7 @@
 #[cfg_attr(unix, path = "files/unix.rs")]
 #[cfg_attr(windows, path = "files/windows.rs")]
 mod access;
+mod anchor;
 #[cfg_attr(target_os = "linux", path = "files/linux.rs")]
 #[cfg_attr(not(target_os = "linux"), path = "files/plain.rs")]
 mod blocks;
@@ -16,6 +17,8 @@ use std::io;
 use std::path::Path;
 
 pub(crate) use access::{read_at, write_at};
+#[doc(hidden)]
+pub use anchor::Anchor;
 pub use drop_behind::DropBehind;
 
 /// Options with which new files or directories can be used by their owner only.

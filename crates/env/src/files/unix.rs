@@ -13,6 +13,17 @@ use rustix::buffer::spare_capacity;
 /// Errors of a broken disk.
 pub(super) const UNREADABLE: [i32; 1] = [rustix::io::Errno::IO.raw_os_error()];
 
+/// Whether a directory can be moved or deleted while files in it are open.
+pub(super) const MOVES_OPEN_FILES: bool = true;
+
+pub(super) fn is_same(one: &Metadata, other: &Metadata) -> bool {
+    (one.dev(), one.ino()) == (other.dev(), other.ino())
+}
+
+pub(super) fn is_unlinked(file: &Metadata) -> bool {
+    file.nlink() == 0
+}
+
 pub(crate) fn read_at(file: &File, buf: &mut [u8], offset: u64) -> io::Result<usize> {
     file.read_at(buf, offset)
 }

@@ -9,6 +9,17 @@ use std::path::Path;
 /// `ERROR_IO_DEVICE`.
 pub(super) const UNREADABLE: [i32; 4] = [23, 27, 30, 1117];
 
+/// Whether a directory can be moved or deleted while files in it are open.
+pub(super) const MOVES_OPEN_FILES: bool = false;
+
+pub(super) fn is_same(_one: &Metadata, _other: &Metadata) -> bool {
+    true
+}
+
+pub(super) fn is_unlinked(_file: &Metadata) -> bool {
+    false
+}
+
 pub(crate) fn read_at(file: &File, buf: &mut [u8], offset: u64) -> io::Result<usize> {
     file.seek_read(buf, offset)
 }

@@ -197,7 +197,7 @@ impl Lmdb {
 
     /// Reserves disk space for the next commits while there is enough.
     fn keep_reserve(&self, generation: &Generation, sizes: Sizes) -> Result<(), Error> {
-        if let Some(bytes) = file_system::reserve_bytes(self.directory.root())? {
+        if let Some(bytes) = file_system::reserve_bytes(self.directory.volume())? {
             // If the reservation fails, the next commits need space that is free by then.
             let _reserved = generation.reserve(sizes.allocated_bytes, bytes);
         }
@@ -255,7 +255,7 @@ impl Backend for Lmdb {
         } = self.sizes.get();
         // Recently freed pages cannot be reused yet.
         let free_bytes = allocated_bytes.saturating_sub(used_bytes) / 2;
-        if free_bytes > bytes || file_system::has_room(self.directory.root(), bytes)? {
+        if free_bytes > bytes || file_system::has_room(self.directory.volume(), bytes)? {
             return Ok(Room::Enough);
         }
         let reserved = self.current().reserve(allocated_bytes, bytes);
@@ -263,10 +263,12 @@ impl Backend for Lmdb {
     }
 
     fn defragment(&self) -> Result<(), Error> {
+        self.current().check_in_place()?;
         defrag::run(self)
     }
 
     fn receive(&self, number: u64) -> Result<Box<dyn Incoming>, Error> {
+        self.current().check_in_place()?;
         receive::begin(self, number)
     }
 
@@ -279,6 +281,7 @@ impl Backend for Lmdb {
     }
 
     fn install(&self, number: u64, prepare: &mut Prepare<'_>) -> Result<(), Error> {
+        self.current().check_in_place()?;
         receive::install(self, number, prepare)
     }
 
@@ -297,7 +300,7 @@ impl Backend for Lmdb {
     }
 
     fn side_files(&self) -> Option<Arc<dyn SideFiles>> {
-        Some(Arc::new(SideFolder::of(self.current.read().path())))
+        Some(Arc::new(SideFolder::of(&self.current())))
     }
 }
 

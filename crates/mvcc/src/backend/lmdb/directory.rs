@@ -84,6 +84,13 @@ impl GenerationDirectory {
         &self.root
     }
 
+    /// A path at which to ask for free space. It outlasts the directory, so that a store whose
+    /// files were deleted can still be flushed and copied.
+    pub(super) fn volume(&self) -> &Path {
+        let existing = self.root.ancestors().find(|path| path.exists());
+        existing.unwrap_or(Path::new("."))
+    }
+
     /// The path of a finished generation.
     pub(super) fn path(&self, number: GenerationNumber) -> PathBuf {
         self.root.join(number.0.to_string())

@@ -10,9 +10,9 @@ use std::fs::{File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{OnceLock, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
-use ferrod_env::files::{OwnerOnly as _, reserve};
+use ferrod_env::files::{Anchor, OwnerOnly as _, reserve};
 use heed::types::Bytes;
 use heed::{Database, Env, EnvFlags, EnvOpenOptions, PutFlags, RoTxn, RwTxn, WithoutTls};
 
@@ -37,6 +37,8 @@ const LOCK_FILE: &str = "lock.mdb";
 #[derive(Debug)]
 pub(super) struct Generation {
     path: PathBuf,
+    /// Another store may take the path, such as a restored one, and must stay untouched.
+    anchor: Arc<Anchor>,
     /// `None` only while this is being dropped.
     env: Option<Env<WithoutTls>>,
     databases: [Database<Bytes, Bytes>; Bucket::ALL.len()],
@@ -120,6 +122,7 @@ impl Generation {
     ) -> Result<Self, Error> {
         Ok(Self {
             path: path.to_owned(),
+            anchor: Arc::new(Anchor::new(path).map_err(at("open generation", path))?),
             env: Some(env),
             databases,
             retired: OnceLock::new(),
@@ -132,6 +135,16 @@ impl Generation {
         &self.path
     }
 
+    pub(super) fn anchor(&self) -> &Arc<Anchor> {
+        &self.anchor
+    }
+
+    /// Returns an error if the path of this generation leads elsewhere by now.
+    pub(super) fn check_in_place(&self) -> Result<(), Error> {
+        let checked = self.anchor.check();
+        checked.map_err(|error| Error::backend("find generation", error))
+    }
+
     pub(super) fn allows_compressed(&self) -> bool {
         self.allows_compressed.load(Ordering::Acquire)
     }
@@ -139,6 +152,7 @@ impl Generation {
     /// Raises the format, durably. Only one thread may do this at a time.
     pub(super) fn allow_compressed(&self) -> Result<(), Error> {
         if !self.allows_compressed() {
+            self.check_in_place()?;
             format::write(&self.path, format::COMPRESSED)
                 .map_err(at("raise format", &self.path))?;
             self.allows_compressed.store(true, Ordering::Release);
@@ -367,7 +381,9 @@ impl Drop for Generation {
     fn drop(&mut self) {
         let env = self.env.take();
         // If the store itself was dropped, its next start removes the directory.
-        if let Some(cleaner) = self.retired.get().and_then(Weak::upgrade) {
+        if let Some(cleaner) = self.retired.get().and_then(Weak::upgrade)
+            && !self.anchor.is_displaced()
+        {
             cleaner.remove(env, std::mem::take(&mut self.path));
         }
     }

@@ -3,10 +3,12 @@
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use ferrod_env::files::{OwnerOnly as _, drop_cache, sync_dir};
+use ferrod_env::files::{Anchor, OwnerOnly as _, drop_cache, sync_dir};
 
 use super::file_system::check_room;
+use super::generation::Generation;
 use crate::backend::{Fill, SideFiles};
 
 const FOLDER: &str = "side";
@@ -15,22 +17,28 @@ const TEMPORARY: &str = "new.tmp";
 const SYNC_BYTES: usize = 2 << 20;
 
 #[derive(Debug)]
-pub(super) struct SideFolder(PathBuf);
+pub(super) struct SideFolder {
+    path: PathBuf,
+    generation: Arc<Anchor>,
+}
 
 impl SideFolder {
-    pub(super) fn of(generation: &Path) -> Self {
-        Self(generation.join(FOLDER))
+    pub(super) fn of(generation: &Generation) -> Self {
+        Self {
+            path: generation.path().join(FOLDER),
+            generation: generation.anchor().clone(),
+        }
     }
 
     fn write_temporary(&self, fill: &mut Fill<'_>) -> io::Result<()> {
-        if !self.0.is_dir() {
-            DirBuilder::new().owner_only().create(&self.0)?;
+        if !self.path.is_dir() {
+            DirBuilder::new().owner_only().create(&self.path)?;
         }
         let mut open = OpenOptions::new();
         open.create(true).truncate(true).write(true).owner_only();
         let mut file = PacedFile {
-            file: open.open(self.0.join(TEMPORARY))?,
-            folder: &self.0,
+            file: open.open(self.path.join(TEMPORARY))?,
+            folder: &self.path,
             unsynced: 0,
         };
         fill(&mut file)?;
@@ -40,7 +48,7 @@ impl SideFolder {
 
 impl SideFiles for SideFolder {
     fn list(&self) -> io::Result<Vec<(String, u64)>> {
-        let entries = match fs::read_dir(&self.0) {
+        let entries = match fs::read_dir(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             entries => entries?,
         };
@@ -53,22 +61,24 @@ impl SideFiles for SideFolder {
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn io::Read>> {
-        Ok(Box::new(File::open(self.0.join(name))?))
+        Ok(Box::new(File::open(self.path.join(name))?))
     }
 
     fn write(&self, name: &str, fill: &mut Fill<'_>) -> io::Result<()> {
-        let temporary = self.0.join(TEMPORARY);
+        self.generation.check()?;
+        let temporary = self.path.join(TEMPORARY);
         if let Err(error) = self.write_temporary(fill) {
             // Otherwise the next write replaces it.
             let _ = fs::remove_file(temporary);
             return Err(error);
         }
-        fs::rename(temporary, self.0.join(name))?;
-        sync_dir(&self.0)
+        fs::rename(temporary, self.path.join(name))?;
+        sync_dir(&self.path)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        fs::remove_file(self.0.join(name))
+        self.generation.check()?;
+        fs::remove_file(self.path.join(name))
     }
 }
 
