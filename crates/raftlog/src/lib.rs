@@ -50,10 +50,13 @@ mod durable_log;
 mod entry;
 mod error;
 mod ids;
+#[doc(hidden)]
+pub mod internal;
 mod log_reader;
 mod newcomer;
 mod record;
 mod recovered;
+mod salvage;
 
 pub use batch::LogBatch;
 pub use conf::{ConfChange, ConfChangeKind, ConfState, RECOVERY_VOTERS_MIN};

@@ -45,11 +45,14 @@ mod error;
 pub mod format;
 mod ids;
 mod inspect;
+#[doc(hidden)]
+pub mod internal;
 mod log;
 mod options;
 mod recover;
 mod recovery;
 mod repair;
+mod salvage;
 mod segment;
 mod segment_files;
 

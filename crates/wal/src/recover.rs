@@ -301,7 +301,12 @@ fn corrupt(segment: SegmentSeq, offset: u64) -> Error {
 }
 
 /// Splits a batch into its records. Returns whether it consists of exactly `count` records.
-fn push_records(out: &mut Vec<Record>, segment: SegmentSeq, body: &Bytes, count: u32) -> bool {
+pub(crate) fn push_records(
+    out: &mut Vec<Record>,
+    segment: SegmentSeq,
+    body: &Bytes,
+    count: u32,
+) -> bool {
     let mut at = 0;
     for _ in 0..count {
         let Some(head) = body.get(at..at + RECORD_HEADER_BYTES) else {

@@ -39,6 +39,11 @@ impl BatchHeader {
         chain
     }
 
+    /// Reads [`BatchHeader::prev`] without the checksum, which may depend on it.
+    pub(crate) fn unchecked_prev(bytes: &[u8]) -> Option<Chain> {
+        Some(Chain(u32_at(bytes.get(..BATCH_HEADER_BYTES)?, 36)))
+    }
+
     /// Reads a header. Returns `None` if it is incomplete or its checksum is wrong. Does not check
     /// the records.
     pub(crate) fn decode(salt: Chain, bytes: &[u8]) -> Option<Self> {
