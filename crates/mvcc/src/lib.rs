@@ -53,6 +53,8 @@ mod index;
 mod key_range;
 mod key_space;
 mod lent_names;
+#[doc(hidden)]
+pub mod long_names;
 mod meta;
 mod options;
 mod overlay;

@@ -11,7 +11,7 @@ use std::fmt;
 
 use bytes::Bytes;
 use ferrod_bolt::writer::{FilePlan, FilePlanner, FileWriter, WriteError};
-use ferrod_mvcc::{Bucket, Export};
+use ferrod_mvcc::{Bucket, Export, long_names};
 
 use crate::Error;
 use checksum::Checksum;
@@ -61,6 +61,7 @@ impl Backup {
         // Every release restores a backup, and the new cluster finds its own level.
         small_rows
             .retain(|(bucket, key, _)| *bucket != Bucket::Meta || key != ferrod_mvcc::LEVEL_KEY);
+        restore_long_names(&mut small_rows);
         let storage_version = add_storage_version(&mut small_rows);
         let plan = plan(&mut export, &small_rows)?;
         export.seek(None);
@@ -192,6 +193,17 @@ impl fmt::Debug for Backup {
 
 fn rows_of(rows: &[SmallRow], bucket: Bucket) -> impl Iterator<Item = &SmallRow> {
     rows.iter().filter(move |(of, ..)| *of == bucket)
+}
+
+/// Gives the rows of users and roles the keys that they have in etcd.
+fn restore_long_names(rows: &mut [SmallRow]) {
+    let buckets = rows.chunk_by_mut(|one, other| one.0 == other.0);
+    for rows in buckets.filter(|rows| long_names::BUCKETS.contains(&rows[0].0)) {
+        for (_, key, value) in rows.iter_mut() {
+            *key = Bytes::copy_from_slice(long_names::of_row(key, value));
+        }
+        rows.sort();
+    }
 }
 
 /// Sets the row that says which version of etcd can read the file, and returns the version.

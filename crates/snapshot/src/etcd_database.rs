@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::{BufMut as _, Bytes, BytesMut};
 use ferrod_bolt::{Database, DropBehind};
 use ferrod_mvcc::backend::Backend;
-use ferrod_mvcc::{Bucket, EntryId, Import, KeyValue, RecordKey, Revision};
+use ferrod_mvcc::{Bucket, EntryId, Import, KeyValue, RecordKey, Revision, long_names};
 
 use crate::Error;
 use crate::orphaned_keys::{ExactImportError, LeasesByKey, OrphanedKeys};
@@ -205,8 +205,17 @@ impl EtcdDatabase {
             let value = Bytes::copy_from_slice(&number.to_be_bytes());
             self.put(Bucket::Meta, Bytes::from_static(key), value);
         }
-        for ((bucket, key), value) in &self.small_rows {
-            import.add(*bucket, key.clone(), value.clone())?;
+        let stored_key =
+            |(bucket, key): &(Bucket, Bytes)| match long_names::BUCKETS.contains(bucket) {
+                true => (*bucket, long_names::to_key(key).into()),
+                false => (*bucket, key.clone()),
+            };
+        let rows = self
+            .small_rows
+            .iter()
+            .map(|(key, value)| (stored_key(key), value));
+        for ((bucket, key), value) in rows.collect::<BTreeMap<_, _>>() {
+            import.add(bucket, key, value.clone())?;
         }
         import.finish()?;
         Ok(())

@@ -38,6 +38,7 @@ mod copied_rows;
 mod error;
 mod level;
 mod member;
+mod names;
 mod payload;
 mod read;
 mod recover;

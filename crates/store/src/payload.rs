@@ -5,13 +5,15 @@ mod v2;
 
 use bytes::Bytes;
 use ferrod_proto::etcdserverpb::InternalRaftRequest;
+use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::nested::{decode_entry, has_unknown_request};
 
-use crate::Error;
+use crate::{Error, names};
 
 /// Decodes a payload. See [`Store::decode`](crate::Store::decode) for the errors.
 pub(crate) fn decode(payload: &Bytes) -> Result<InternalRaftRequest, Error> {
     let entry = match decode_entry(payload.clone()) {
+        Ok(entry) if has_marked_name(&entry, payload) => lenient::decode(payload).unwrap_or(entry),
         Ok(entry) => entry,
         Err(error) => match v2::announcement(payload) {
             Some(entry) => return Ok(entry),
@@ -23,6 +25,17 @@ pub(crate) fn decode(payload: &Bytes) -> Result<InternalRaftRequest, Error> {
     };
     check_kind(payload)?;
     Ok(entry)
+}
+
+/// Whether a name in an entry could be taken for one that is not UTF-8.
+fn has_marked_name(entry: &InternalRaftRequest, payload: &[u8]) -> bool {
+    match entry.request {
+        Some(Request::Put(_) | Request::DeleteRange(_) | Request::Txn(_)) => {
+            let header = entry.header.as_ref();
+            header.is_some_and(|header| names::contains_mark(header.username.as_bytes()))
+        }
+        _ => names::contains_mark(payload),
+    }
 }
 
 /// Refuses a request of a kind that this version does not know.

@@ -6,6 +6,7 @@
 //! member.
 
 pub(crate) mod compare;
+pub(crate) mod flat;
 
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::{
@@ -17,22 +18,31 @@ use crate::convert::query;
 use crate::rows::Rows;
 
 /// The chosen branch of a transaction, and of each nested one.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(crate) struct TxnPath {
     /// Whether the comparisons succeeded.
     pub(crate) succeeded: bool,
     /// The paths through the transactions that are nested in the chosen branch, in order.
     pub(crate) nested: Vec<TxnPath>,
+    /// The operations of all chosen branches, if the transaction has the [`flat`] form.
+    flat: Option<Vec<RequestOp>>,
 }
 
 impl TxnPath {
     /// The operations of the chosen branch.
-    pub(crate) fn ops<'r>(&self, txn: &'r TxnRequest) -> &'r [RequestOp] {
-        if self.succeeded {
-            &txn.success
-        } else {
-            &txn.failure
+    pub(crate) fn ops<'r>(&'r self, txn: &'r TxnRequest) -> &'r [RequestOp] {
+        match &self.flat {
+            Some(ops) => ops,
+            None => branch(txn, self.succeeded),
         }
+    }
+}
+
+fn branch(txn: &TxnRequest, succeeded: bool) -> &[RequestOp] {
+    if succeeded {
+        &txn.success
+    } else {
+        &txn.failure
     }
 }
 
@@ -42,8 +52,13 @@ pub(crate) fn choose(rows: &mut dyn Rows, txn: &TxnRequest) -> Result<TxnPath, E
     let mut path = TxnPath {
         succeeded,
         nested: Vec::new(),
+        flat: None,
     };
-    for op in path.ops(txn) {
+    if flat::is_flat(txn) {
+        path.flat = Some(flat::choose(rows, txn)?);
+        return Ok(path);
+    }
+    for op in branch(txn, succeeded) {
         if let Some(Request::RequestTxn(nested)) = &op.request {
             path.nested.push(choose(rows, nested)?);
         }

@@ -3,31 +3,57 @@
 use bytes::Bytes;
 use ferrod_auth::{AuthState, PasswordHash, Permission, User, UserRole};
 use ferrod_mvcc::backend::{Bucket, ReadTxn};
+use ferrod_mvcc::long_names;
 use ferrod_proto::authpb;
 use prost::Message;
 
-use crate::Error;
 use crate::small_buckets::{bad_row, rows};
+use crate::{Error, names};
 
 pub(crate) const AUTH_ENABLED: &[u8] = b"authEnabled";
 pub(crate) const AUTH_REVISION: &[u8] = b"authRevision";
 
-pub(crate) fn user_row(name: &str, user: &User) -> authpb::User {
+/// As [`authpb::User`], with roles of any name.
+#[derive(Message)]
+#[prost(skip_debug)]
+pub(crate) struct UserRow {
+    #[prost(bytes = "bytes", tag = "1")]
+    name: Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    password: Bytes,
+    #[prost(bytes = "vec", repeated, tag = "3")]
+    roles: Vec<Vec<u8>>,
+    #[prost(message, optional, tag = "4")]
+    options: Option<authpb::UserAddOptions>,
+}
+
+/// The key of the row of a user or a role.
+pub(crate) fn row_key(name: &str) -> Vec<u8> {
+    long_names::to_key(&names::to_bytes(name))
+}
+
+pub(crate) fn user_row(name: &str, user: &User) -> UserRow {
     let password = user.password.as_ref().map(PasswordHash::as_stored);
     let options = authpb::UserAddOptions {
         no_password: user.no_password,
     };
-    authpb::User {
-        name: name.as_bytes().to_vec().into(),
+    let mut roles: Vec<_> = user
+        .roles
+        .iter()
+        .map(|role| names::to_bytes(role))
+        .collect();
+    roles.sort();
+    UserRow {
+        name: names::to_bytes(name).into(),
         password: password.unwrap_or_default().to_vec().into(),
-        roles: user.roles.iter().cloned().collect(),
+        roles,
         options: Some(options),
     }
 }
 
 pub(crate) fn role_row(name: &str, role: &UserRole) -> authpb::Role {
     authpb::Role {
-        name: name.as_bytes().to_vec().into(),
+        name: names::to_bytes(name).into(),
         key_permission: role.permissions.iter().map(to_wire).collect(),
     }
 }
@@ -64,12 +90,16 @@ pub(crate) fn read(read_txn: &dyn ReadTxn) -> Result<AuthState, Error> {
 
 fn users(read_txn: &dyn ReadTxn) -> Result<Vec<(String, User)>, Error> {
     let user = |(key, value): (Bytes, Bytes)| {
-        let (name, row) = decode::<authpb::User>(Bucket::AuthUsers, &key, value)?;
+        let (name, row) = decode::<UserRow>(Bucket::AuthUsers, &key, value)?;
         let password = (!row.password.is_empty()).then(|| PasswordHash::from_stored(&row.password));
         let user = User {
             password,
             no_password: row.options.is_some_and(|options| options.no_password),
-            roles: row.roles.into_iter().collect(),
+            roles: row
+                .roles
+                .iter()
+                .map(|role| names::from_bytes(role).into_owned())
+                .collect(),
         };
         Ok((name, user))
     };
@@ -99,7 +129,7 @@ fn decode<M: Message + Default>(
     value: Bytes,
 ) -> Result<(String, M), Error> {
     let bad = |reason| bad_row(bucket, key, reason);
-    let name = std::str::from_utf8(key).map_err(|error| bad(error.to_string()))?;
+    let name = names::from_bytes(long_names::of_row(key, &value)).into_owned();
     let row = M::decode(value).map_err(|error| bad(error.to_string()))?;
-    Ok((name.to_owned(), row))
+    Ok((name, row))
 }

@@ -4,7 +4,6 @@
 //! members have them too. An entry at which ferrod would stop is found here, while etcd can still
 //! apply it.
 
-use ferrod_mvcc::backend::KEY_BYTES_MAX;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_raftlog::{Entry, EntryKind};
 use ferrod_store::Store;
@@ -31,18 +30,15 @@ pub(super) fn check(entry: &Entry) -> Result<(), Error> {
     )))
 }
 
-/// Whether a request has a name that is too long for a row, or a password of which each member
-/// makes its own hash, as before version 3.5.
+/// Whether a request has a password of which each member makes its own hash, as before version 3.5.
 fn needs_etcd(request: &Request) -> bool {
     let is_plain = |password: &str, hash: &str| !password.is_empty() && hash.is_empty();
     match request {
         Request::AuthUserAdd(r) => {
             let has_password = r.options.is_none_or(|options| !options.no_password);
-            r.name.len() > KEY_BYTES_MAX
-                || (has_password && is_plain(&r.password, &r.hashed_password))
+            has_password && is_plain(&r.password, &r.hashed_password)
         }
         Request::AuthUserChangePassword(r) => is_plain(&r.password, &r.hashed_password),
-        Request::AuthRoleAdd(r) => r.name.len() > KEY_BYTES_MAX,
         _ => false,
     }
 }
@@ -98,18 +94,14 @@ mod tests {
 
     #[test]
     fn requests_that_only_etcd_can_apply_are_refused() {
-        for needs_etcd in [
-            Request::AuthRoleAdd(AuthRoleAddRequest {
-                name: "r".repeat(512),
-            }),
-            Request::AuthUserAdd(AuthUserAddRequest {
-                name: "alice".into(),
-                password: "secret".into(),
-                ..AuthUserAddRequest::default()
-            }),
-        ] {
-            let refused = checked(by_alice(needs_etcd)).unwrap_err();
-            assert!(refused.contains("cannot apply it"), "{refused}");
-        }
+        let name = "r".repeat(512);
+        checked(by_alice(Request::AuthRoleAdd(AuthRoleAddRequest { name }))).unwrap();
+        let needs_etcd = Request::AuthUserAdd(AuthUserAddRequest {
+            name: "alice".into(),
+            password: "secret".into(),
+            ..AuthUserAddRequest::default()
+        });
+        let refused = checked(by_alice(needs_etcd)).unwrap_err();
+        assert!(refused.contains("cannot apply it"), "{refused}");
     }
 }

@@ -1,15 +1,18 @@
 //! Reads requests of clients that Go's decoders accept and prost does not.
 //!
 //! etcd copies what it does not understand in a request into the log: fields of the wrong type, and
-//! unknown ones of any form. Version 3.6 also takes texts that are not UTF-8. It does so before it
-//! checks any rights, so without this every client of an etcd could stop the ferrods beside it.
+//! unknown ones of any form. Transactions may have any depth, and version 3.6 also takes texts that
+//! are not UTF-8. It logs them before it checks any rights, so without this every client of an etcd
+//! could stop the ferrods beside it.
 
 use bytes::Bytes;
-use ferrod_mvcc::backend::KEY_BYTES_MAX;
 use ferrod_proto::etcdserverpb::InternalRaftRequest;
-use ferrod_proto::nested::{TXN_DEPTH_MAX, decode_entry};
-use ferrod_proto::schema::{FieldKind, METHODS, MessageType};
+use ferrod_proto::nested::decode_entry;
+use ferrod_proto::schema::{FieldKind, METHODS, MessageField, MessageType};
 use prost::encoding::{WireType, encode_varint};
+
+use crate::names;
+use crate::txn::flat::TREE_TXNS_MAX;
 
 /// The fields of an entry that contain the request of a client, with its method.
 const REQUESTS: [(u32, &str); 23] = [
@@ -38,8 +41,29 @@ const REQUESTS: [(u32, &str); 23] = [
     (1204, "Auth/RoleRevokePermission"),
 ];
 
-/// A transaction and its operation are two messages.
-const DEPTH_MAX: usize = 2 * TXN_DEPTH_MAX + 1;
+// The other messages of an entry that contain names.
+static HEADER: MessageType = MessageType {
+    fields: &[
+        field(1, FieldKind::Uint64),
+        text(2),
+        field(3, FieldKind::Uint64),
+    ],
+};
+static LOGIN: MessageType = MessageType {
+    fields: &[text(1), text(2), text(3)],
+};
+static PUBLICATION: MessageType = MessageType {
+    fields: &[
+        field(1, FieldKind::Uint64),
+        field(2, FieldKind::Message(&ATTRIBUTES)),
+    ],
+};
+static ATTRIBUTES: MessageType = MessageType {
+    fields: &[text(1), text(2)],
+};
+
+/// Returns what takes the place of a nested transaction, the only kind of message that can recur.
+type Nested<'f, 'm> = &'f mut dyn FnMut(&MessageType, &'m [u8]) -> Option<Vec<u8>>;
 
 /// The value of a field.
 #[derive(Clone, Copy)]
@@ -57,9 +81,13 @@ pub(super) fn decode(mut payload: &[u8]) -> Option<InternalRaftRequest> {
     let mut cleaned = Vec::with_capacity(payload.len());
     while !payload.is_empty() {
         let (number, value) = take_field(&mut payload)?;
-        match (request_type(number), value) {
+        match (message_type(number), value) {
             (Some(of), Value::Bytes(request)) => {
-                put_bytes(number, &clean(of, request, DEPTH_MAX)?, &mut cleaned);
+                put_bytes(
+                    number,
+                    &clean(of, request, &mut clean_nested)?,
+                    &mut cleaned,
+                );
             }
             (None, Value::Bytes(bytes)) => put_bytes(number, bytes, &mut cleaned),
             (None, Value::Number(value)) => put_number(number, value, &mut cleaned),
@@ -67,6 +95,30 @@ pub(super) fn decode(mut payload: &[u8]) -> Option<InternalRaftRequest> {
         }
     }
     decode_entry(Bytes::from(cleaned)).ok()
+}
+
+fn message_type(number: u32) -> Option<&'static MessageType> {
+    match number {
+        100 => Some(&HEADER),
+        1012 => Some(&LOGIN),
+        1301 => Some(&PUBLICATION),
+        _ => request_type(number),
+    }
+}
+
+const fn text(number: u32) -> MessageField {
+    field(number, FieldKind::String)
+}
+
+const fn field(number: u32, kind: FieldKind) -> MessageField {
+    MessageField {
+        number,
+        name: "",
+        camel_name: "",
+        kind,
+        is_repeated: false,
+        oneof: None,
+    }
 }
 
 fn request_type(number: u32) -> Option<&'static MessageType> {
@@ -77,11 +129,7 @@ fn request_type(number: u32) -> Option<&'static MessageType> {
 }
 
 /// Encodes the known fields of a message anew.
-///
-/// A text that is not UTF-8 becomes one that is too long for a name, and no base64. So it has the
-/// same effect as in etcd, unless a user or a role would get it as its name, which stops the member.
-fn clean(of: &MessageType, mut message: &[u8], depth_left: usize) -> Option<Vec<u8>> {
-    let depth_left = depth_left.checked_sub(1)?;
+fn clean<'m>(of: &MessageType, mut message: &'m [u8], nested: Nested<'_, 'm>) -> Option<Vec<u8>> {
     let mut cleaned = Vec::new();
     while !message.is_empty() {
         let (number, value) = take_field(&mut message)?;
@@ -89,13 +137,16 @@ fn clean(of: &MessageType, mut message: &[u8], depth_left: usize) -> Option<Vec<
             continue;
         };
         match (&field.kind, value) {
+            (FieldKind::Message(of), Value::Bytes(txn)) if field.name == "request_txn" => {
+                put_bytes(number, &nested(of, txn)?, &mut cleaned);
+            }
             (FieldKind::Message(of), Value::Bytes(inner)) => {
-                put_bytes(number, &clean(of, inner, depth_left)?, &mut cleaned);
+                put_bytes(number, &clean(of, inner, nested)?, &mut cleaned);
             }
-            (FieldKind::String, Value::Bytes(text)) if std::str::from_utf8(text).is_err() => {
-                put_bytes(number, &[b'?'; KEY_BYTES_MAX + 1], &mut cleaned);
+            (FieldKind::String, Value::Bytes(text)) => {
+                put_bytes(number, names::from_bytes(text).as_bytes(), &mut cleaned);
             }
-            (FieldKind::String | FieldKind::Bytes, Value::Bytes(bytes)) => {
+            (FieldKind::Bytes, Value::Bytes(bytes)) => {
                 put_bytes(number, bytes, &mut cleaned);
             }
             (FieldKind::Message(_) | FieldKind::String | FieldKind::Bytes, _) => {}
@@ -104,6 +155,33 @@ fn clean(of: &MessageType, mut message: &[u8], depth_left: usize) -> Option<Vec<
         }
     }
     Some(cleaned)
+}
+
+/// Encodes a nested transaction anew, in the [flat form](crate::txn::flat) if it contains many.
+fn clean_nested(of: &MessageType, txn: &[u8]) -> Option<Vec<u8>> {
+    const SUCCESS: u32 = 2;
+    const FAILURE: u32 = 3;
+    const REQUEST_TXN: u32 = 4;
+    let (mut found, mut done, mut flat) = (vec![txn], 0, Vec::new());
+    while let Some(&next) = found.get(done) {
+        let alone = clean(of, next, &mut |_, nested| {
+            found.push(nested);
+            Some(Vec::new())
+        })?;
+        let mut op = Vec::new();
+        put_bytes(REQUEST_TXN, &alone, &mut op);
+        put_bytes(SUCCESS, &op, &mut flat);
+        done += 1;
+    }
+    if done <= TREE_TXNS_MAX {
+        return clean_tree(of, txn);
+    }
+    put_bytes(FAILURE, &[], &mut flat);
+    Some(flat)
+}
+
+fn clean_tree(of: &MessageType, txn: &[u8]) -> Option<Vec<u8>> {
+    clean(of, txn, &mut clean_tree)
 }
 
 /// Takes the next field. A group is taken with all that it contains.

@@ -20,8 +20,11 @@ use prost::Message;
 
 use super::Store;
 use crate::answer::header;
-use crate::user_rows::{AUTH_ENABLED, AUTH_REVISION, role_row, to_wire, user_row};
-use crate::{Answer, ApplyResult, Effect, Error};
+use crate::user_rows::{AUTH_ENABLED, AUTH_REVISION, role_row, row_key, to_wire, user_row};
+use crate::{Answer, ApplyResult, Effect, Error, names};
+
+/// The longest key of bbolt. etcd stops at a longer name, and no backup could contain it.
+const ETCD_NAME_BYTES_MAX: usize = 32 << 10;
 
 type Applied = Result<ApplyResult, Error>;
 
@@ -120,7 +123,7 @@ impl Store {
     pub(super) fn delete_user(&mut self, request: AuthUserDeleteRequest) -> Applied {
         self.auth().delete_user(&request.name)?;
         self.keyspace
-            .delete_row(Bucket::AuthUsers, request.name.as_bytes());
+            .delete_row(Bucket::AuthUsers, &row_key(&request.name));
         let header = self.header();
         let answer = Answer::AuthUserDelete(AuthUserDeleteResponse { header });
         let ended = TokenChange::UserEnded(request.name);
@@ -191,7 +194,7 @@ impl Store {
             self.put_user(&holder);
         }
         self.keyspace
-            .delete_row(Bucket::AuthRoles, request.role.as_bytes());
+            .delete_row(Bucket::AuthRoles, &row_key(&request.role));
         let header = self.header();
         let answer = Answer::AuthRoleDelete(AuthRoleDeleteResponse { header });
         Ok(self.auth_effect(answer, None))
@@ -277,7 +280,7 @@ impl Store {
         let row = user_row(name, user.expect("the user was changed just now"));
         let row = row.encode_to_vec().into();
         self.keyspace
-            .put_row(Bucket::AuthUsers, name.as_bytes(), row);
+            .put_row(Bucket::AuthUsers, &row_key(name), row);
     }
 
     fn put_role(&mut self, name: &str) {
@@ -285,17 +288,17 @@ impl Store {
         let row: authpb::Role = role_row(name, role.expect("the role was changed just now"));
         let row = row.encode_to_vec().into();
         self.keyspace
-            .put_row(Bucket::AuthRoles, name.as_bytes(), row);
+            .put_row(Bucket::AuthRoles, &row_key(name), row);
     }
 
-    /// Checks that a new name can be the key of a row. etcd's limit is higher, so beside an etcd a
-    /// refusal would make the members differ.
+    /// Checks that a new name can be stored.
     fn check_len(&self, name: &str) -> Result<(), Error> {
-        match name.len() > KEY_BYTES_MAX {
+        let bytes_max = match self.follows_etcd() {
+            true => ETCD_NAME_BYTES_MAX,
+            false => KEY_BYTES_MAX,
+        };
+        match names::to_bytes(name).len() > bytes_max {
             false => Ok(()),
-            true if self.follows_etcd() => Err(needs_etcd(format!(
-                "it adds a user or a role whose name is not UTF-8, or longer than {KEY_BYTES_MAX} bytes"
-            ))),
             true => Err(ApiError::RequestTooLarge.into()),
         }
     }

@@ -4,12 +4,13 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
-use ferrod_harness::{PATIENCE, run_test};
+use ferrod_harness::{PATIENCE, Program, run_test};
 use ferrod_lease::{Ttl, dated};
 use ferrod_proto::etcdserverpb::{
-    AuthRoleAddRequest, LeaseGrantRequest, LeaseKeepAliveRequest, MemberPromoteRequest,
-    MemberRemoveRequest, PutRequest, RangeRequest,
+    LeaseGrantRequest, LeaseKeepAliveRequest, MemberPromoteRequest, MemberRemoveRequest,
+    PutRequest, RangeRequest,
 };
+use prost::Message as _;
 
 use super::cases::{put, put_with_refused_range};
 use super::compare;
@@ -37,7 +38,9 @@ pub(super) fn run(etcd: &Path) -> Result<()> {
     in_cluster("promotion", 2, &[], |m| Box::pin(promotion_with_token(m)))?;
     in_cluster("last voter", 2, &[], |m| Box::pin(last_voter(m)))?;
     in_cluster("stamps", 2, &[], |m| Box::pin(stamps(m)))?;
-    in_cluster("long name", 3, &[], |m| Box::pin(long_name(m)))?;
+    in_cluster("extremes", 2, &["--max-txn-ops=10000"], |m| {
+        Box::pin(extremes(m))
+    })?;
     println!("the cases with clusters of their own have passed");
     Ok(())
 }
@@ -175,18 +178,44 @@ async fn stamps(mixed: &mut Mixed) -> Result<()> {
     Ok(())
 }
 
-/// ferrod cannot store such a name. It stops, and leaves the cluster to the others.
-async fn long_name(mixed: &mut Mixed) -> Result<()> {
-    mixed.cluster.move_leader(ETCD).await?;
-    let name = "n".repeat(512);
-    let add = call("/etcdserverpb.Auth/RoleAdd", AuthRoleAddRequest { name });
-    mixed.ask(ETCD, None, &add).await?;
-    let status = mixed.cluster.wait_end(FERROD).await?;
-    ensure!(!status.success(), "ferrod has ended with {status}");
+/// Requests that only an etcd accepts.
+async fn extremes(mixed: &mut Mixed) -> Result<()> {
+    // Version 3.7 decodes 10,000 messages within each other, and each level has two.
+    const DEPTH: usize = 4990;
+    let field = |number, content: Vec<u8>| {
+        let mut message = Vec::new();
+        prost::encoding::bytes::encode(number, &content, &mut message);
+        message
+    };
+    let mut deep = call("/etcdserverpb.KV/Txn", ());
+    let innermost = field(2, field(2, put("deep").encode_to_vec()));
+    deep.message = (0..DEPTH).fold(innermost, |txn, _| field(2, field(4, txn)));
+    mixed.ask(ETCD, None, &deep).await?;
+
+    let mut names = Vec::from([511, 512, 513, 514, 32 << 10].map(|bytes| vec![b'n'; bytes]));
+    names.extend(mixed.version.is_3_6().then(|| b"J\xfcrgen".to_vec()));
+    for name in names {
+        for (path, rest) in [
+            ("/etcdserverpb.Auth/RoleAdd", Vec::new()),
+            // With the option `no_password`.
+            ("/etcdserverpb.Auth/UserAdd", field(3, vec![8, 1])),
+            ("/etcdserverpb.Auth/UserGrantRole", field(2, name.clone())),
+        ] {
+            let mut request = call(path, ());
+            request.message = [field(1, name.clone()), rest].concat();
+            mixed.ask(ETCD, None, &request).await?;
+        }
+    }
+    compare::members(mixed, ETCD, FERROD).await?;
+
+    // Killed, so that the conversion may find the last entry only in its log.
+    let ferrod = Program::under_test(None)?;
+    mixed.ask(ETCD, None, &deep).await?;
+    mixed.cluster.kill(ETCD)?;
     mixed
         .cluster
-        .wait_for_log(FERROD, "longer than 511 bytes")
-        .await?;
-    mixed.clients[ETCD].put("a", "after").await?;
-    Ok(())
+        .configure(|_, setup| setup.program(ferrod.clone()));
+    mixed.cluster.restart(ETCD).await?;
+    mixed.clients[ETCD] = mixed.cluster.client(ETCD).await?;
+    compare::members(mixed, ETCD, FERROD).await.map(drop)
 }

@@ -2,13 +2,17 @@
 
 use bytes::Bytes;
 use ferrod_auth::{AuthInfo, TokenChange, TokenSecret};
+use ferrod_mvcc::Bucket;
 use ferrod_proto::ApiError;
 use ferrod_proto::authpb::UserAddOptions;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{
     AuthUserAddRequest, AuthUserChangePasswordRequest, InternalAuthenticateRequest, TxnRequest,
 };
+use prost::Message as _;
 use prost::encoding::bytes::encode;
+use prost::encoding::encode_varint;
+use rand::{SeedableRng as _, rngs::SmallRng};
 
 use super::session::{Entry, Session};
 use crate::{Answer, ApplyResult, ClusterLevel, Effect, Error, LogEntry, Store, check_ranges};
@@ -233,16 +237,85 @@ fn hashes_of_passwords_are_read_like_go_reads_them() {
 }
 
 #[test]
-fn a_name_that_only_etcd_can_store_stops_the_member() {
-    let [mut old, mut new] = both("put a 1");
+fn names_may_be_as_long_as_in_etcd() {
+    let mut sessions = both("put a 1");
+    let too_large = Some(ApiError::RequestTooLarge);
     for kind in ["user", "role"] {
-        let line = format!("{kind} add {}", "n".repeat(512));
-        let request = super::parse::request(&line);
-        let refused = apply(&mut old, AuthInfo::default(), request.clone()).unwrap();
-        assert_eq!(refused.answer, Err(ApiError::RequestTooLarge));
-        let error = apply(&mut new, AuthInfo::default(), request).unwrap_err();
-        assert!(error.to_string().contains("longer than 511"), "{error}");
+        for (bytes, refusal) in [
+            (512, None),
+            (513, None),
+            (32_768, None),
+            (32_769, too_large),
+        ] {
+            let line = format!("{kind} add {}", "n".repeat(bytes));
+            assert_eq!(refusals(&mut sessions, &line), [too_large, refusal]);
+        }
+        sessions[1].command(&format!("{kind} delete {}", "n".repeat(513)));
     }
+    let [_, mut session] = sessions;
+    session.flush();
+    session.reopen();
+    let auth = &session.store.cluster.auth;
+    let names = auth.user_names().chain(auth.role_names());
+    assert_eq!(
+        Vec::from_iter(names.map(str::len)),
+        [512, 32_768, 512, 32_768]
+    );
+    // Later releases must find the row under this key.
+    let digest = b"\xa9\x06\x4c\x9a\xfb\x8d\x95\x36\x9e\xc9\xe7\xe4\x4b\x29\xd3\xb2\
+        \xb8\x4a\x3a\x18\x57\xf6\xcb\xc6\xfe\x8b\xc9\xd2\x2a\xeb\xa7\x69";
+    let key = [&[b'n'; 478][..], b"\xff", digest].concat();
+    let row = session.store.keyspace().get_row(Bucket::AuthRoles, &key);
+    assert_eq!(row.unwrap(), Some(payload(1, &[b'n'; 512])));
+}
+
+/// An entry with this transaction at the bottom of so many others.
+fn buried(txn: &Request, depth: usize) -> Entry {
+    let Request::Txn(txn) = txn else {
+        panic!("{txn:?}");
+    };
+    let mut backwards: Vec<u8> = txn.encode_to_vec().into_iter().rev().collect();
+    // The keys of `request_txn`, of `success`, and of the entry's `txn`.
+    for key in [0x22, 0x12].repeat(depth).into_iter().chain([0x32]) {
+        let mut head = vec![key];
+        encode_varint(backwards.len() as u64, &mut head);
+        backwards.extend(head.iter().rev());
+    }
+    Entry::Request(backwards.into_iter().rev().collect())
+}
+
+#[test]
+fn a_transaction_of_any_depth_is_applied() {
+    let txn = super::parse::request("txn then put a 2");
+    for (before, depth, expected) in [
+        ("put b 1", 199, None),
+        ("put b 1", 200, None),
+        ("put b 1", 100_000, None),
+        (USERS, 5000, Some(ApiError::UserNameIsEmpty)),
+        ("alarm 1 1 1", 5000, Some(ApiError::NoSpace)),
+    ] {
+        let [_, mut session] = both(before);
+        let revision = session.store.revision() + i64::from(expected.is_none());
+        session.apply(buried(&txn, depth));
+        assert_eq!(
+            (refusal(&session), session.store.revision()),
+            (expected, revision)
+        );
+    }
+}
+
+#[test]
+fn the_flat_form_has_the_effect_of_the_tree() {
+    let (mut tree, mut flat) = (Session::new(), Session::new());
+    let mut rng = SmallRng::seed_from_u64(1);
+    for _ in 0..500 {
+        let txn = Request::Txn(super::generate::txn(&mut rng, tree.store.revision(), 4));
+        tree.apply(buried(&txn, 0));
+        flat.apply(buried(&txn, 200));
+        assert_eq!(refusal(&flat), refusal(&tree), "{txn:?}");
+    }
+    assert!(tree.store.revision() > 50);
+    assert_eq!(flat.state(), tree.state());
 }
 
 /// An entry with these bytes in the field of a request.
@@ -272,20 +345,36 @@ fn fields_that_etcd_ignores_are_ignored() {
 }
 
 #[test]
-fn a_name_that_is_not_utf_8_stops_the_member_only_if_it_is_added() {
-    const USER_DELETE: u32 = 1101;
+fn names_that_are_not_utf_8_keep_their_bytes() {
+    const HEADER: u32 = 100;
+    const USER_ADD: u32 = 1100;
+    const GRANT_ROLE: u32 = 1104;
     const ROLE_ADD: u32 = 1200;
-    let apply = |session: &mut Session, field| {
-        let entry = Store::decode(payload(field, b"\x0a\x01\xff")).unwrap();
-        session.store.apply(entry).map(|applied| applied.answer)
-    };
-    let [_, mut open] = both("put a 1");
-    let unknown = apply(&mut open, USER_DELETE).unwrap();
-    assert_eq!(unknown, Err(ApiError::UserNameNotFound));
-    apply(&mut open, ROLE_ADD).unwrap_err();
-    let [_, mut guarded] = both(USERS);
-    let anonymous = apply(&mut guarded, ROLE_ADD).unwrap();
-    assert_eq!(anonymous, Err(ApiError::UserNameIsEmpty));
+    const ROLE_DELETE: u32 = 1201;
+    let [_, mut session] = both("put a 1");
+    for (field, request) in [
+        (ROLE_ADD, &b"\x0a\x01\xfe"[..]),
+        (ROLE_ADD, b"\x0a\x01\xff"),
+        (USER_ADD, b"\x0a\x01\xe4"),
+        (GRANT_ROLE, b"\x0a\x01\xe4\x12\x01\xff"),
+        (ROLE_DELETE, b"\x0a\x01\xfe"),
+    ] {
+        let entry = [payload(field, request), payload(HEADER, b"\x12\x01\xe4")];
+        session.apply(Entry::Request(entry.concat().into()));
+        assert_eq!(refusal(&session), None);
+        session.flush();
+        session.reopen();
+    }
+    let row = session.store.keyspace().get_row(Bucket::AuthUsers, b"\xe4");
+    assert_eq!(
+        row.unwrap().unwrap(),
+        b"\x0a\x01\xe4\x1a\x01\xff\x22\x00"[..]
+    );
+    // To etcd, the name that a list shows is another one.
+    let shown = session.store.cluster.auth.role_names().next().unwrap();
+    let delete = payload(ROLE_DELETE, &payload(1, shown.as_bytes()));
+    session.apply(Entry::Request(delete));
+    assert_eq!(refusal(&session), Some(ApiError::RoleNameNotFound));
 }
 
 #[test]
