@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use ferrod_logging::{DeferredEvent, Level};
 
-use crate::flags::{FLAGS, ValueError};
+use crate::StartError;
+use crate::flags::{FLAGS, Flag, ValueError, env_name};
 use crate::renamed::{OldFlag, OldValue};
 use crate::secrets::shown;
 use crate::sources::{FlagSettings, Source};
@@ -30,6 +31,8 @@ pub(crate) enum Error {
 const PREFIX: &str = "ETCD_";
 /// This variable does not set `--version`: a leftover would keep the server from starting.
 const VERSION_VARIABLE: &str = "ETCD_VERSION";
+
+const NEEDLESS: &str = "environment variable has no effect without another setting";
 
 /// Reads the variables of all flags that the command line did not give into `settings`, and adds
 /// events for the log.
@@ -59,6 +62,14 @@ pub(crate) fn read(
             continue;
         };
         used.push(variable.clone());
+        let needed = needed_by(flag.name);
+        let is_set =
+            |name: &&str| settings.is_given(name) || present(variables, &env_name(name)).is_some();
+        if !needed.is_empty() && !needed.iter().any(is_set) {
+            let event = DeferredEvent::new(Level::Warn, NEEDLESS).field("variable-name", &variable);
+            events.push(event.field("needs", format!("--{}", needed.join(" or --"))));
+            continue;
+        }
         match flag.field.set(&mut settings.options, value) {
             Ok(()) => {
                 settings.given.insert(flag.name, Source::Environment);
@@ -80,6 +91,37 @@ pub(crate) fn read(
     let old_ones = read_old(variables, &mut used, settings);
     check_unused(variables, &used, settings, events)?;
     bad_value.map_or(old_ones, Err)
+}
+
+/// The flags of which this one needs any. etcd does not know these settings, so without them the
+/// variable may be that of a script around it, and must not prevent a start.
+fn needed_by(flag: &str) -> &'static [&'static str] {
+    match flag {
+        "backup-dir" | "backup-url" => &[],
+        "backup-interval" | "backup-keep" => &["backup-dir", "backup-url"],
+        "audit-log-reads" => &["audit-log"],
+        _ if flag.starts_with("backup-") => &["backup-url"],
+        _ => &[],
+    }
+}
+
+/// Adds the variable to an error that begins with a flag which was set by it.
+pub(crate) fn name_variable(error: StartError, settings: &FlagSettings) -> StartError {
+    let StartError::Flags(text) = &error else {
+        return error;
+    };
+    let flag = text
+        .trim_start_matches('-')
+        .split(' ')
+        .next()
+        .unwrap_or_default();
+    match settings.given.get(flag) {
+        Some(Source::Environment) => StartError::Flags(format!(
+            "{text}; it is set by the variable {}",
+            env_name(flag)
+        )),
+        _ => error,
+    }
 }
 
 /// Reads the variables of the `--experimental-` flags that the command line did not give.
@@ -135,11 +177,15 @@ fn check_unused(
                 variable: name.clone(),
             });
         }
+        let event = DeferredEvent::new(Level::Warn, "unrecognized environment variable").field(
+            "environment-variable",
+            format!("{name}={}", shown(name, value)),
+        );
         events.push(
-            DeferredEvent::new(Level::Warn, "unrecognized environment variable").field(
-                "environment-variable",
-                format!("{name}={}", shown(name, value)),
-            ),
+            match Flag::nearest(&name[PREFIX.len()..]).map(Flag::env_name) {
+                Some(meant) if meant != *name => event.field("did-you-mean", meant),
+                _ => event,
+            },
         );
     }
     Ok(())

@@ -1,5 +1,6 @@
 //! Reads the configuration file.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use crate::flags::{FILE_SETTINGS, FLAGS, Field, FileKey, Flag, ValueError, shape};
@@ -37,7 +38,7 @@ fn plain(error: &std::io::Error) -> String {
     words.to_lowercase()
 }
 
-/// Parses a file into `settings`. Unknown keys are ignored, and a key without a value is not given.
+/// Parses a file into `settings`. Unknown keys are only noted, and a key without a value is not given.
 pub(crate) fn read(bytes: &[u8], settings: &mut FlagSettings) -> Result<(), Error> {
     settings.are_from_file = true;
     let root = yaml::parse(&decode(bytes).ok_or(Error::Encoding)?)?;
@@ -61,6 +62,9 @@ pub(crate) fn read(bytes: &[u8], settings: &mut FlagSettings) -> Result<(), Erro
             if find(&own_name)?.or(find(&in_section)?).is_some() {
                 settings.misplaced.push(flag.name);
             }
+            if lookup(&root, path)?.is_some() {
+                settings.blank.push(flag.name);
+            }
             continue;
         };
         flag.field
@@ -68,7 +72,34 @@ pub(crate) fn read(bytes: &[u8], settings: &mut FlagSettings) -> Result<(), Erro
             .map_err(|source| refuse(flag, path, node, source))?;
         settings.given.insert(flag.name, Source::File);
     }
+    let known = FLAGS
+        .iter()
+        .chain(FILE_SETTINGS)
+        .filter_map(Flag::dotted_key);
+    let known: Vec<String> = known
+        .chain(OldFlag::all().flat_map(OldFlag::file_keys))
+        .collect();
+    note_unknown(&root, "", &known, &mut settings.unknown_keys);
     read_old(&root, settings)
+}
+
+/// Collects the keys of a section that have a value, and are not read.
+fn note_unknown(node: &YamlValue, prefix: &str, known: &[String], unknown: &mut Vec<String>) {
+    let YamlValue::Section(section) = node else {
+        return;
+    };
+    let mut seen = BTreeSet::new();
+    for (name, value) in section {
+        let lower = name.to_ascii_lowercase();
+        let (key, inner) = (format!("{prefix}{lower}"), format!("{prefix}{lower}."));
+        let is_shadowed = *name != lower && section.contains_key(&lower);
+        let is_read = !name.contains('.') && !is_shadowed && seen.insert(lower);
+        if is_read && known.iter().any(|key| key.starts_with(&inner)) {
+            note_unknown(value, &inner, known, unknown);
+        } else if !(is_read && known.contains(&key)) && **value != YamlValue::Null {
+            unknown.push(format!("{prefix}{name}"));
+        }
+    }
 }
 
 /// Reads the keys of the `--experimental-` flags.

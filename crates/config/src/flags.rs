@@ -58,6 +58,34 @@ impl Flag {
         env_name(self.name)
     }
 
+    /// The key in the configuration file, with a dot after each section.
+    pub(crate) fn dotted_key(&self) -> Option<String> {
+        match self.file_key {
+            FileKey::SameName => Some(self.name.to_owned()),
+            FileKey::Path(path) => Some(path.join(".")),
+            FileKey::None => None,
+        }
+    }
+
+    /// Finds the flag that was probably meant by a misspelt name or key.
+    pub(crate) fn nearest(word: &str) -> Option<&'static Flag> {
+        const WORD_BYTES_MAX: usize = 100;
+        if word.len() > WORD_BYTES_MAX {
+            return None;
+        }
+        let word = word.to_ascii_lowercase().replace('_', "-");
+        let last = word.rsplit('.').next().unwrap_or_default();
+        let distance = |flag: &Flag| {
+            let by_key = flag
+                .dotted_key()
+                .map_or(usize::MAX, |key| strsim::osa_distance(&word, &key));
+            (by_key.min(strsim::osa_distance(last, flag.name)), by_key)
+        };
+        let visible = FLAGS.iter().filter(|flag| flag.group != FlagGroup::Hidden);
+        let nearest = visible.min_by_key(|flag| distance(flag))?;
+        (distance(nearest).0 * 3 <= last.len().max(nearest.name.len())).then_some(nearest)
+    }
+
     /// Finds a flag by its name.
     pub(crate) fn find(name: &str) -> Option<&'static Flag> {
         FLAGS.iter().find(|flag| flag.name == name)

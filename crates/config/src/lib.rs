@@ -30,7 +30,7 @@ mod file;
 mod flag_words;
 mod flags;
 mod help;
-mod ignored_security;
+mod ignored_settings;
 mod options;
 mod sources;
 mod yaml;

@@ -138,6 +138,9 @@ impl OldFlag {
             (Successor::Gate(gate), OldValue::Node(YamlValue::Bool(on))) => {
                 settings.old_gates.insert(gate, *on);
             }
+            (Successor::Gate(gate), OldValue::Node(YamlValue::Text(text))) => {
+                settings.old_gates.insert(gate, parse_bool(text)?);
+            }
             (Successor::Gate(_), OldValue::Node(node)) => return Err(shape("true or false", node)),
         }
         settings.old_flags.insert(self.short, source);

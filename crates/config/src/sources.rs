@@ -23,6 +23,10 @@ pub(crate) struct FlagSettings {
     pub are_from_file: bool,
     /// Flags that the file calls by their names, although they have other keys.
     pub misplaced: Vec<&'static str>,
+    /// Keys of the file that no setting has, with a dot after each section.
+    pub unknown_keys: Vec<String>,
+    /// Flags whose keys have no value in the file.
+    pub blank: Vec<&'static str>,
     /// The `--experimental-` flags that were given, by their names without that prefix.
     pub old_flags: BTreeMap<&'static str, Source>,
     /// The values of those that have become feature gates.

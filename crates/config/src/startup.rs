@@ -17,7 +17,7 @@ use crate::validate::{self, NO_ADVERTISED_CLIENT_URLS};
 use crate::version;
 use crate::{
     Config, FeatureGates, StartError, audit_log, backups, compaction, distributed_tracing,
-    environment, file, help, ignored_security, log_options, make, renamed, unused_tls,
+    environment, file, help, ignored_settings, log_options, make, renamed, unused_tls,
 };
 
 /// The input of a process that starts. Tests make their own.
@@ -365,7 +365,7 @@ impl Reader<'_> {
         self.keep_version_max(by_flags, &mut settings);
         self.events
             .push(DeferredEvent::new(Level::Info, LOADED_FILE).field("path", path));
-        let ignored = ignored_security::warnings(&settings, by_flags, &self.input.variables);
+        let ignored = ignored_settings::warnings(&settings, by_flags, &self.input.variables);
         self.events.extend(ignored);
         Ok(settings)
     }
@@ -398,9 +398,10 @@ impl Reader<'_> {
         let revisions = compaction::counts_revisions(&options.auto_compaction_mode) == Some(true);
         let auto_compaction = compaction::parse(revisions, &options.auto_compaction_retention)
             .map_err(|error| StartError::Start(error.to_string()))?;
-        let backups = backups::parse(&settings)?;
-        let continuous_backup = backups::parse_continuous(&settings)?;
-        let audit_log = audit_log::parse(&settings.options, &self.logging)?;
+        let named = |error| environment::name_variable(error, &settings);
+        let backups = backups::parse(&settings).map_err(named)?;
+        let continuous_backup = backups::parse_continuous(&settings).map_err(named)?;
+        let audit_log = audit_log::parse(&settings.options, &self.logging).map_err(named)?;
         let tracing = distributed_tracing::parse(&settings.options)?;
         let parts = make::ParsedParts {
             audit_log,

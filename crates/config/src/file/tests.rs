@@ -133,8 +133,8 @@ fn errors_contain_the_key() {
             "heartbeat-interval: expected a whole number, 0 or more, found a text",
         ),
         (
-            "grpc-keepalive-min-time: 5s",
-            "grpc-keepalive-min-time: expected a whole number of nanoseconds, found a text",
+            "grpc-keepalive-min-time: 5d",
+            "grpc-keepalive-min-time: expected a duration such as 1h30m, found a text",
         ),
         (
             "peer-transport-security: x",
@@ -145,8 +145,8 @@ fn errors_contain_the_key() {
             "socket-options.reuse-port: expected true or false, found a number",
         ),
         (
-            "log-outputs: stderr",
-            "log-outputs: expected a list of texts, found a text",
+            "log-outputs: 1",
+            "log-outputs: expected a list of texts, found a number",
         ),
         ("name: [a]", "name: expected a text, found a list"),
         ("initial-cluster-state: x", "unexpected clusterState \"x\""),
@@ -172,4 +172,20 @@ fn flags_without_a_key_are_not_read() {
     let settings = read_text("raft-read-timeout: 1\nversion: true\nconfig-file: x\n").unwrap();
     assert_eq!(settings.given.len(), 0);
     assert!(!settings.options.version);
+}
+
+#[test]
+fn values_may_be_written_as_on_the_command_line() {
+    let text = "backup-interval: 6h
+pre-vote: 'false'
+max-txn-ops: '7'
+log-outputs: stderr,stdout
+listen-client-urls: [http://127.0.0.1:1, http://127.0.0.1:2]
+";
+    let options = read_text(text).unwrap().options;
+    assert_eq!(options.backup_interval, GoDuration::from_secs(6 * 3600));
+    assert!(!options.pre_vote);
+    assert_eq!(options.max_txn_ops, 7);
+    assert_eq!(options.log_outputs, ["stderr", "stdout"]);
+    assert_eq!(options.listen_client_urls.len(), 2);
 }

@@ -125,6 +125,15 @@ fn every_flag_can_be_set_in_every_way() {
         if flag.name != "version" {
             let variables = [(flag.env_name(), text.to_owned())].into();
             let mut settings = FlagSettings::default();
+            // Some variables count only beside these.
+            for needed in ["backup-url", "audit-log"]
+                .into_iter()
+                .filter(|name| *name != flag.name)
+            {
+                settings
+                    .given
+                    .insert(needed, crate::sources::Source::CommandLine);
+            }
             environment::read(&variables, &mut settings, &mut Vec::new()).unwrap();
             assert_only(flag, shown, settings);
         }

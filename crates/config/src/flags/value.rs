@@ -30,9 +30,9 @@ pub(crate) enum Field {
     Unsigned32(Slot<u32>),
     /// A signed number of 64 bits.
     Signed(Slot<i64>),
-    /// A duration such as `1h30m`; in the file a number of nanoseconds.
+    /// A duration such as `1h30m`; in the file also a number of nanoseconds.
     Duration(Slot<GoDuration>),
-    /// A comma-separated list; in the file a YAML list.
+    /// A comma-separated list; in the file also a YAML list.
     List(Slot<Vec<String>>),
     /// A comma-separated list, also in the file.
     Words(Slot<Vec<String>>),
@@ -146,12 +146,30 @@ impl Field {
         *node == YamlValue::Null || (needs_text && scalar(node).is_ok_and(|text| text.is_empty()))
     }
 
-    /// Reads a value from a node of the configuration file that is not blank.
+    /// Reads a value from a node of the configuration file that is not blank: in the form that etcd
+    /// demands there, or else as on the command line.
     pub(crate) fn set_from_file(
         self,
         options: &mut Options,
         node: &YamlValue,
     ) -> Result<(), ValueError> {
+        let outcome = self.set_as_in_etcd(options, node);
+        let is_list = matches!(
+            self,
+            Field::Words(_) | Field::Origins(_) | Field::Gates(_) | Field::Urls(_)
+        );
+        match (&outcome, node) {
+            (Err(ValueError::Shape { .. }), YamlValue::Text(text)) => {
+                self.set(options, text).or(outcome)
+            }
+            (Err(_), YamlValue::List(_)) if is_list => {
+                self.set(options, &list_in_file(node)?.join(","))
+            }
+            _ => outcome,
+        }
+    }
+
+    fn set_as_in_etcd(self, options: &mut Options, node: &YamlValue) -> Result<(), ValueError> {
         match self {
             Field::Bool(slot) => match node {
                 YamlValue::Bool(value) => *slot(options) = *value,
@@ -165,7 +183,7 @@ impl Field {
             }
             Field::Signed(slot) => *slot(options) = whole(node, "a whole number")?,
             Field::Duration(slot) => {
-                *slot(options) = GoDuration(whole(node, "a whole number of nanoseconds")?);
+                *slot(options) = GoDuration(whole(node, "a duration such as 1h30m")?);
             }
             Field::List(slot) => *slot(options) = unique(list_in_file(node)?),
             Field::Text(slot) | Field::QuotedWord(slot, _) => *slot(options) = scalar(node)?,

@@ -246,7 +246,8 @@ fn a_file_replaces_flags_and_variables() {
         assert_eq!(start.logging.level, Level::Warn);
         let events = events_of(&start);
         assert!(events[0].starts_with("info loaded server configuration, other"));
-        assert!(events[1].starts_with("info Running: "));
+        assert!(events[1].starts_with("warn setting is ignored"));
+        assert!(events[2].starts_with("info Running: "));
         let config = start.outcome.unwrap();
         assert_eq!(config.name, "by-file");
         assert_eq!(config.data_dir, Path::new("by-file.etcd"));
@@ -372,4 +373,54 @@ fn errors_in_the_file_are_reported() {
         "unexpected error setting up listen-peer-urls: \
          URL scheme must be http, https, unix, or unixs: x\n"
     );
+}
+
+#[test]
+fn each_setting_without_effect_is_named() {
+    let mut input = input(&["--config-file=x", "--backup-dir=b"], &[]);
+    input.read_file = |_| {
+        let text = "
+Data-Dir: d
+backup-url:
+backup_key_file: hunter2
+discovery:
+peer-transport-security: {cert-fiel: c, auto-tls: false}
+proxy: 'off'
+raft-read-timeout: 1s
+socket-options.reuse-port: true
+";
+        Ok(text.into())
+    };
+    let events = events_of(&prepared(&input));
+    let warnings = events.iter().filter(|event| event.starts_with("warn"));
+    assert_eq!(
+        Vec::from_iter(warnings.map(|event| &event[event.find('{').unwrap()..])),
+        [
+            r#"{"setting":"backup-dir","key":"backup-dir"}"#,
+            r#"{"key":"backup_key_file","did-you-mean":"backup-key-file"}"#,
+            r#"{"key":"peer-transport-security.cert-fiel","did-you-mean":"peer-transport-security: cert-file"}"#,
+            r#"{"key":"proxy"}"#,
+            r#"{"key":"raft-read-timeout","did-you-mean":"--raft-read-timeout"}"#,
+            r#"{"key":"socket-options.reuse-port","did-you-mean":"socket-options: reuse-port"}"#,
+            r#"{"key":"backup-url"}"#,
+        ]
+    );
+}
+
+#[test]
+fn variables_of_other_programs_are_named_and_prevent_no_start() {
+    for (name, value, logged) in [
+        ("ETCD_BACKUP_INTERVAL", "6h", "--backup-dir or --backup-url"),
+        ("ETCD_BACKUP_INTERVAL", "daily", "has no effect"),
+        ("ETCD_BACKUP_ENDPOINT", "x", "--backup-url"),
+        ("ETCD_BACKUP_KEYFILE", "x", "ETCD_BACKUP_KEY_FILE"),
+    ] {
+        let start = prepared(&input(&[], &[(name, value)]));
+        let event = &events_of(&start)[0];
+        assert!(event.contains(name) && event.contains(logged), "{event}");
+        start.outcome.unwrap();
+    }
+    let start = prepared(&input(&["--backup-dir=b"], &[("ETCD_BACKUP_KEEP", "7d")]));
+    let error = start.outcome.unwrap_err().to_string();
+    assert!(error.ends_with("ETCD_BACKUP_KEEP"), "{error}");
 }
