@@ -9,6 +9,7 @@ use super::text;
 use super::top::programs;
 use crate::Error;
 use crate::cli::{MemberAdd, MemberList, MemberUpdate, Plain};
+use crate::names::FERROCTL;
 use crate::print::{Added, Format, MemberDone};
 use crate::session::{Session, Timeout};
 use crate::syntax::peer_url;
@@ -93,8 +94,10 @@ pub(super) async fn list(args: MemberList, session: &mut Session<'_, '_>) -> Res
         .member_list(linearizable)
         .await?;
     session.show(&answer, &settings.style)?;
-    // The output stays that of etcdctl, for the programs that read it.
-    if matches!(settings.style.format, Format::Simple | Format::Table) {
+    // Standard output stays that of etcdctl. Under its name, scripts may read standard error too.
+    if session.program == FERROCTL
+        && matches!(settings.style.format, Format::Simple | Format::Table)
+    {
         for line in programs::ask(settings).await {
             session.terminal.complain(line + "\n")?;
         }
