@@ -149,6 +149,10 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
         }
         self.campaign_if_sole_voter();
         self.run_actions(now, more)?;
+        let abandoned = self.core.take_abandoned();
+        if !abandoned.is_empty() {
+            self.observer.abandoned(abandoned);
+        }
         self.permits
             .taken(self.workers.writes_done(), self.workers.writes_begun());
         self.run_idle_work(now, more)?;

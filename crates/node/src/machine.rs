@@ -149,6 +149,13 @@ pub trait Observer: Send + Sync + 'static {
     /// These proposals are not in the log and will never be.
     fn dropped(&self, ids: Vec<ProposalId>, reason: DropReason);
 
+    /// These proposals went to an etcd that leads no more, and have not come back. They may still
+    /// be committed, so they must not be proposed again.
+    #[doc(hidden)]
+    fn abandoned(&self, ids: Vec<ProposalId>) {
+        let _ = ids;
+    }
+
     /// The member has stopped because of this error. Called once.
     fn failed(&self, error: &Error);
 

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use ferrod_gotext::GoDuration;
 use ferrod_node::{DropReason, Error, MemberId, Observer, ProposalId, WriteStats};
+use ferrod_proto::ApiError;
 use ferrod_recovery::RecoveryState;
-use ferrod_replica::{ConfChangeOutcome, ConfChanges, PendingRequests};
+use ferrod_replica::{ConfChangeOutcome, ConfChanges, PendingRequests, ProposalError};
 use tokio::sync::watch;
 
 /// Slower writes are logged.
@@ -26,20 +27,34 @@ pub struct NodeObserver {
     pub recovery: Arc<RecoveryState>,
 }
 
+impl NodeObserver {
+    /// Ends the wait for a proposal, which is a membership change or a request.
+    fn fail(&self, ProposalId(id): ProposalId, outcome: ConfChangeOutcome, error: ProposalError) {
+        // The metrics of proposals do not include membership changes.
+        if self.conf_changes.end(id, outcome) {
+            return;
+        }
+        self.metrics.server.proposals_failed_total.inc();
+        if self.pending_requests.fail(id, error) {
+            self.metrics.server.proposals_pending.dec();
+        }
+    }
+}
+
 impl Observer for NodeObserver {
     fn dropped(&self, ids: Vec<ProposalId>, reason: DropReason) {
-        for ProposalId(id) in ids {
-            // The metrics of proposals do not include membership changes.
-            if self
-                .conf_changes
-                .end(id, ConfChangeOutcome::Dropped(reason))
-            {
-                continue;
-            }
-            self.metrics.server.proposals_failed_total.inc();
-            if self.pending_requests.fail(id, reason.into()) {
-                self.metrics.server.proposals_pending.dec();
-            }
+        for id in ids {
+            self.fail(id, ConfChangeOutcome::Dropped(reason), reason.into());
+        }
+    }
+
+    fn abandoned(&self, ids: Vec<ProposalId>) {
+        for id in ids {
+            self.fail(
+                id,
+                ConfChangeOutcome::Unknown,
+                ApiError::TimeoutLeaderFailure.into(),
+            );
         }
     }
 

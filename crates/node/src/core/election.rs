@@ -61,6 +61,7 @@ impl Core {
         self.ticks += 1;
         let ticks_max = self.config.proposal_wait_ticks;
         self.in_flight.expire(self.ticks, ticks_max);
+        self.in_flight.tick(self.last_index());
         if self.ticks.is_multiple_of(TICKS_PER_CHUNK) {
             self.raft.mut_store().fetches.get_mut().tick();
         }

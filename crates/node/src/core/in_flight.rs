@@ -22,7 +22,9 @@
 //! once (`forwarded.rs`). A proposal whose proposer has given up is left out.
 //!
 //! None of this holds for a leader that runs etcd, which passes a late proposal on to its successor.
-//! What is sent to it belongs to no term, is sent once, and is never reported as lost.
+//! What is sent to it belongs to no term, is sent once, and is never reported as lost. But an etcd
+//! drops proposals while it hands its role over. So one that has not arrived shortly after a later
+//! term has begun is abandoned: its proposer is told that the outcome is unknown.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -32,6 +34,9 @@ use crate::{Entry, EntryKind, LogIndex, MemberId, Proposal, ProposalId, Term};
 
 /// In place of the term, for proposals to or from an etcd.
 pub(super) const ANY_TERM: Term = Term(0);
+
+/// Ticks for which a deposed etcd may pass a proposal on. The first one can come at once.
+const PASSING_TICKS: u64 = 2;
 
 /// A batch of payloads with its number.
 pub(super) type Numbered = (u64, Vec<(EntryKind, Bytes)>);
@@ -48,6 +53,18 @@ pub(super) struct InFlight {
     batches: u64,
     /// The term of the last entry that was committed here.
     committed: Term,
+    committed_index: LogIndex,
+    /// Set from the beginning of that term until the earlier proposals for an etcd are abandoned.
+    grace: Option<Grace>,
+}
+
+/// How long proposals for an etcd are awaited in a later term.
+#[derive(Clone, Copy)]
+enum Grace {
+    /// So many more ticks.
+    Ticks(u64),
+    /// Until this entry is committed, the last one that had arrived by then.
+    Until(LogIndex),
 }
 
 /// A proposal in this member's log.
@@ -62,6 +79,8 @@ struct Logged {
 struct Sent {
     leader: MemberId,
     term: Term,
+    /// The term in which it was sent, also if it belongs to none.
+    sent_in: Term,
     /// The number of the batch, and the place in it.
     at: (u64, usize),
     id: ProposalId,
@@ -87,12 +106,34 @@ impl InFlight {
         proposals: Vec<Proposal>,
         tick: u64,
     ) -> Numbered {
+        self.add_batch(leader, [term, term], proposals, tick)
+    }
+
+    /// As [`InFlight::send`], for a leader that runs etcd.
+    pub(super) fn send_to_etcd(
+        &mut self,
+        leader: MemberId,
+        term: Term,
+        proposals: Vec<Proposal>,
+        tick: u64,
+    ) -> Numbered {
+        self.add_batch(leader, [ANY_TERM, term], proposals, tick)
+    }
+
+    fn add_batch(
+        &mut self,
+        leader: MemberId,
+        [term, sent_in]: [Term; 2],
+        proposals: Vec<Proposal>,
+        tick: u64,
+    ) -> Numbered {
         self.batches += 1;
         let mut payloads = Vec::with_capacity(proposals.len());
         for proposal in proposals {
             let sent = Sent {
                 leader,
                 term,
+                sent_in,
                 at: (self.batches, payloads.len()),
                 id: proposal.id,
                 kind: proposal.kind,
@@ -147,6 +188,7 @@ impl InFlight {
     pub(super) fn committed(&mut self, entries: &[Entry]) -> Vec<ProposalId> {
         let mut lost = Vec::new();
         for entry in entries {
+            self.committed_index = entry.index;
             let at = (entry.term, entry.index);
             let is_over = |logged: &Logged| (logged.term, logged.index) <= at;
             while self.logged.front().is_some_and(is_over)
@@ -163,11 +205,31 @@ impl InFlight {
         match entries.last() {
             Some(last) if last.term > self.committed => {
                 self.committed = last.term;
+                self.grace = Some(Grace::Ticks(PASSING_TICKS));
                 lost.extend(self.take_sent(|sent| sent.term != ANY_TERM && sent.term < last.term));
             }
             _ => {}
         }
         lost
+    }
+
+    /// Counts a tick, at which the log ends with `last`.
+    pub(super) fn tick(&mut self, last: LogIndex) {
+        self.grace = self.grace.map(|grace| match grace {
+            Grace::Ticks(ticks @ 2..) => Grace::Ticks(ticks - 1),
+            Grace::Ticks(_) => Grace::Until(last),
+            until @ Grace::Until(_) => until,
+        });
+    }
+
+    /// Removes and returns the proposals that an etcd of an earlier term has probably dropped.
+    pub(super) fn abandoned(&mut self) -> Vec<ProposalId> {
+        let (term, index) = (self.committed, self.committed_index);
+        let is_over = |grace: &mut Grace| matches!(*grace, Grace::Until(last) if last <= index);
+        match self.grace.take_if(is_over) {
+            Some(_) => self.take_sent(|sent| sent.sent_in < term),
+            None => Vec::new(),
+        }
     }
 
     /// Removes the matching proposals, and returns them in the order in which they were made.

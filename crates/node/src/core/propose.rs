@@ -166,11 +166,14 @@ impl Core {
     }
 
     fn forward(&mut self, leader: MemberId, proposals: Vec<Proposal>, actions: &mut Vec<Action>) {
-        let term = match self.etcd_peers.contains(leader) {
-            true => ANY_TERM,
-            false => Term(self.raft.raft.term),
+        let (term, in_flight) = (Term(self.raft.raft.term), &mut self.in_flight);
+        let (term, batch) = match self.etcd_peers.contains(leader) {
+            true => (
+                ANY_TERM,
+                in_flight.send_to_etcd(leader, term, proposals, self.ticks),
+            ),
+            false => (term, in_flight.send(leader, term, proposals, self.ticks)),
         };
-        let batch = self.in_flight.send(leader, term, proposals, self.ticks);
         actions.push(Action::Send(vec![self.message_of(leader, term, batch)]));
     }
 
@@ -250,6 +253,11 @@ impl Core {
         };
         let proposals = proposals.into_iter().map(unnamed).collect();
         self.propose(proposals, actions);
+    }
+
+    /// Returns the proposals that are not worth waiting for, although they may still be committed.
+    pub(crate) fn take_abandoned(&mut self) -> Vec<ProposalId> {
+        self.in_flight.abandoned()
     }
 
     /// Reports proposals as lost if they were made in an earlier term than these committed entries.

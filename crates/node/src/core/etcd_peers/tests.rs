@@ -197,6 +197,42 @@ fn a_proposal_for_an_etcd_is_neither_repeated_nor_reported_as_lost() {
 }
 
 #[test]
+fn a_proposal_that_a_deposed_etcd_has_not_passed_on_is_abandoned() {
+    let mut member = Member::new();
+    let propose = |id: u64| {
+        Input::Propose(vec![Proposal::normal(
+            ProposalId(id),
+            id.to_string().into(),
+        )])
+    };
+    member.led_by(2, 2);
+    member.handle(propose(1));
+    member.handle(propose(2));
+    member.led_by(3, 3);
+    member.handle(propose(3));
+    member.handle(Input::Tick);
+    assert_eq!(member.core.take_abandoned(), []);
+
+    let passed_on = |commit| PeerBody::Append {
+        prev_index: LogIndex(5),
+        prev_term: Term(3),
+        commit: LogIndex(commit),
+        entries: vec![Entry {
+            index: LogIndex(6),
+            term: Term(3),
+            kind: EntryKind::Normal,
+            payload: "2".into(),
+        }],
+    };
+    member.receive(3, 3, passed_on(5));
+    member.handle(Input::Tick);
+    assert_eq!(member.core.take_abandoned(), []);
+    member.receive(3, 3, passed_on(6));
+    assert_eq!(member.core.take_abandoned(), [ProposalId(1)]);
+    assert!(!member.has(|action| matches!(action, Action::Dropped { .. })));
+}
+
+#[test]
 fn a_leader_appends_each_proposal_of_an_etcd_and_a_follower_none() {
     let mut leader = Member::leader();
     leader.receive(2, 0, proposal_of_etcd());
