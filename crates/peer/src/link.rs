@@ -96,6 +96,10 @@ impl PeerLink {
                 ended = self.connect(&mut welcomed) => Some(ended),
                 () = kinds.until(peer.id, true) => None,
             };
+            if kinds.is_etcd(peer.id) {
+                // Its route is open since it was met, and may hold a proposal that is never repeated.
+                continue;
+            }
             self.peer.route(self.lane).own_closed();
             let Some(ended) = ended else { continue };
             if welcomed {

@@ -317,11 +317,10 @@ impl EtcdLink<'_> {
         if let Some((lane, stream)) = lanes.iter().find_map(open) {
             let frames = EtcdStream::of(lane).encode(messages);
             let bytes = frames.len();
-            stream
-                .send(frames)
-                .await
-                .map_err(|_| "the stream has ended")?;
-            return Ok(bytes);
+            // A stream that has just ended has taken none of them.
+            if stream.send(frames).await.is_ok() {
+                return Ok(bytes);
+            }
         }
         let mut bytes = 0;
         for message in messages {
