@@ -2,6 +2,7 @@
 //! send there.
 
 use std::fmt::Display;
+use std::time::Duration;
 
 use bytes::Bytes;
 use ferrod_config::version::ETCD_VERSION;
@@ -32,6 +33,8 @@ const PROTOBUF: HeaderValue = HeaderValue::from_static("application/protobuf");
 const PROMOTE: &str = "/members/promote/";
 /// Limit of the size of a request about a lease or a hash.
 const BODY_BYTES_MAX: usize = 64 << 10;
+/// Pause between two looks at a lease that has expired.
+const REVOCATION_PAUSE: Duration = Duration::from_millis(50);
 
 /// Answers a request.
 pub(crate) async fn answer<B>(context: &PeerContext, request: Request<B>) -> Reply
@@ -186,22 +189,27 @@ async fn renew(context: &PeerContext, body: Bytes) -> Reply {
     let Ok(LeaseKeepAliveRequest { id }) = Message::decode(body) else {
         return text(StatusCode::BAD_REQUEST, "error unmarshalling request");
     };
-    let wanted = peer_request::Content::Renew(RenewRequest { leases: vec![id] });
-    match call(context, wanted).await {
-        Ok(Some(peer_response::Content::Renew(renewed))) => match renewed.ttls.first() {
-            Some(&ttl) if ttl > 0 => protobuf(&LeaseKeepAliveResponse {
-                header: None,
-                id,
-                ttl,
-            }),
-            // An expired lease counts as revoked.
-            _ => text(StatusCode::NOT_FOUND, LEASE_NOT_FOUND),
-        },
-        Ok(_) => text(
-            StatusCode::BAD_REQUEST,
-            RequestError::NotPrimary.to_string(),
-        ),
-        Err(error) => text(StatusCode::BAD_REQUEST, error),
+    let deadline = context.clock.now() + context.timeouts.read_timeout;
+    loop {
+        let wanted = peer_request::Content::Renew(RenewRequest { leases: vec![id] });
+        let ttls = match call(context, wanted).await {
+            Ok(Some(peer_response::Content::Renew(renewed))) => renewed.ttls,
+            Ok(_) => return text(StatusCode::BAD_REQUEST, RequestError::NotPrimary),
+            Err(error) => return text(StatusCode::BAD_REQUEST, error),
+        };
+        match ttls[..] {
+            [0] => return text(StatusCode::NOT_FOUND, LEASE_NOT_FOUND),
+            [ttl] if ttl > 0 => {
+                return protobuf(&LeaseKeepAliveResponse {
+                    header: None,
+                    id,
+                    ttl,
+                });
+            }
+            // It has expired, but until it is revoked it has its keys, and a new leader revives it.
+            _ if context.clock.now() < deadline => tokio::time::sleep(REVOCATION_PAUSE).await,
+            _ => return text(StatusCode::REQUEST_TIMEOUT, "the lease is not revoked yet"),
+        }
     }
 }
 

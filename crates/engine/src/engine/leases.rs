@@ -3,7 +3,7 @@
 //! The leader renews first, and then lets a quorum confirm its leadership. If it still leads the
 //! same term then, it was the leader at the time of the renewal, even if this process was stopped
 //! in between. A follower collects the renewals of its clients, and sends them to the leader
-//! together.
+//! together, unless that runs etcd.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -157,6 +157,10 @@ impl Engine {
     ) -> Result<KeepAliveResult, RequestError> {
         if dated::is_dated(id) && self.peers.kind(leader) != Some(PeerKind::Ferrod) {
             Box::pin(self.clear_stamp(id)).await?;
+        }
+        if self.peers.kind(leader) == Some(PeerKind::Etcd) {
+            // It answers for an expired lease only after the revocation, for which a batch would wait.
+            return Ok(Box::pin(send_renewals(self, leader, vec![id.0])).await?[0]);
         }
         let (reply, receiver) = oneshot::channel();
         let forwarded = ForwardedRenewal { id, reply };
@@ -458,14 +462,25 @@ async fn send_to_leader(
 ) -> Result<Vec<KeepAliveResult>, RequestError> {
     let soft = engine.node.status().soft;
     let leader = soft.leader.known().filter(|_| soft.role != Role::Leader);
+    // If an etcd has taken over meanwhile, each caller tries again by itself.
+    let leader = leader.filter(|leader| engine.peers.kind(*leader) != Some(PeerKind::Etcd));
     let leader = leader.ok_or(ApiError::NoLeader)?;
     let leases = batch.iter().map(|forwarded| forwarded.id.0).collect();
+    send_renewals(engine, leader, leases).await
+}
+
+async fn send_renewals(
+    engine: &Engine,
+    leader: MemberId,
+    leases: Vec<i64>,
+) -> Result<Vec<KeepAliveResult>, RequestError> {
+    let count = leases.len();
     let request = peer_request::Content::Renew(RenewRequest { leases });
     let answer = engine.call_leader(leader, request).await?;
     let Some(peer_response::Content::Renew(RenewResponse { ttls })) = answer.content else {
         return Err(mismatched());
     };
-    if ttls.len() != batch.len() {
+    if ttls.len() != count {
         return Err(mismatched());
     }
     let result = |ttl: i64| match ttl {

@@ -21,6 +21,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Response, StatusCode, request};
 use prost::Message;
+use tokio::sync::Semaphore;
 
 use super::client::{self, CONNECTIONS_MAX, EtcdClient, RESPONSE_BYTES_MAX};
 use super::hash_page::{HashRequest, HashResponse};
@@ -35,10 +36,16 @@ const KEYS_BYTES_MAX: usize = 1 << 30;
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(50);
 
+/// A renewal that takes longer lets the next one begin. etcd holds that of an expired
+/// lease until the lease is revoked.
+const RENEWAL_TURN: Duration = Duration::from_millis(20);
+
 /// Sends requests to the etcds of a cluster. The caller limits their time.
 pub(crate) struct EtcdRequests {
     cluster: ClusterId,
     client: EtcdClient,
+    /// Lets a burst of renewals share the connections that are kept.
+    renewal_turns: Semaphore,
 }
 
 impl EtcdRequests {
@@ -46,6 +53,7 @@ impl EtcdRequests {
         EtcdRequests {
             cluster,
             client: EtcdClient::new(dialer),
+            renewal_turns: Semaphore::new(CONNECTIONS_MAX),
         }
     }
 
@@ -109,9 +117,15 @@ impl EtcdRequests {
 
     async fn renew(&self, url: &MemberUrl, id: i64) -> Result<i64, RequestError> {
         let request = LeaseKeepAliveRequest { id };
-        let response: Option<LeaseKeepAliveResponse> = self
-            .about_lease(url, "/leases", &request, RESPONSE_BYTES_MAX)
-            .await?;
+        let mut renewing =
+            std::pin::pin!(self.about_lease(url, "/leases", &request, RESPONSE_BYTES_MAX));
+        let turn = self.renewal_turns.acquire().await;
+        let prompt = tokio::time::timeout(RENEWAL_TURN, &mut renewing).await;
+        drop(turn);
+        let response: Option<LeaseKeepAliveResponse> = match prompt {
+            Ok(response) => response?,
+            Err(_) => renewing.await?,
+        };
         Ok(response.map_or(0, |response| response.ttl))
     }
 
