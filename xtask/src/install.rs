@@ -80,8 +80,10 @@ pub(crate) enum Tool {
     Prometheus,
     /// SeaweedFS, a real S3 server
     Seaweedfs,
-    /// ferrod and ferroctl of the released commit, built from the history
+    /// ferrod and ferroctl of the last release without levels, built from the history
     Released,
+    /// The same of the newest release
+    NewestRelease,
     /// cargo-semver-checks, which compares public interfaces
     SemverChecks,
     /// cargo-fuzz
@@ -200,7 +202,10 @@ pub(crate) fn ensure(root: &Path, tool: Tool) -> Result<()> {
         // Any version checks the rules.
         Tool::Prometheus => once(&folder, "any", prometheus::install),
         Tool::Released => once(&folder, crate::released::COMMIT, |folder| {
-            released::install(root, folder)
+            released::install(root, crate::released::COMMIT, folder)
+        }),
+        Tool::NewestRelease => once(&folder, crate::released::NEWEST, |folder| {
+            released::install(root, crate::released::NEWEST, folder)
         }),
         Tool::SemverChecks => once(&folder, cargo::SEMVER_CHECKS, |folder| {
             cargo::install(folder, cargo::SEMVER_CHECKS)
@@ -268,6 +273,7 @@ pub(crate) fn folder(root: &Path, tool: Tool) -> PathBuf {
         Tool::Prometheus => "prometheus",
         Tool::Seaweedfs => "seaweedfs",
         Tool::Released => "released",
+        Tool::NewestRelease => "newest-release",
         Tool::SemverChecks => "semver-checks",
         Tool::Fuzz => "fuzz",
     })

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 
 use crate::deps::UNPUBLISHED;
 use crate::install::{self, Tool};
@@ -25,7 +25,7 @@ const EXCEPTIONS: &str = "xtask/src/interfaces/exceptions.txt";
 const RUSTDOC_FLAGS: &str = "-Zunstable-options --output-format=json --document-private-items \
                              --document-hidden-items --cap-lints=allow";
 
-/// Compares the crates with these names, or all that `commit` has if there are none.
+/// Compares the crates of `commit` with these names, or all if there are none.
 ///
 /// # Errors
 /// If a program for `commit` may not compile any more, or an exception is not needed.
@@ -35,15 +35,20 @@ pub(crate) fn run(root: &Path, commit: &str, names: &[String]) -> Result<()> {
     released::unpack(root, commit, &source)?;
     install::ensure(root, Tool::SemverChecks)?;
     let program = install::folder(root, Tool::SemverChecks).join("bin/cargo-semver-checks");
-    let names = if names.is_empty() {
-        &libraries(&source)?
-    } else {
-        names
-    };
+    let current = libraries(root)?;
+    if let Some(name) = names.iter().find(|name| !current.contains(name)) {
+        bail!("there is no crate {name}");
+    }
+    let mut compared = libraries(&source)?;
+    compared.retain(|name| names.is_empty() || names.contains(name));
+    let names = &compared;
+    if names.is_empty() {
+        return Ok(());
+    }
     // Cargo would take the crates of one workspace for those of the other in a shared folder.
     let old = describe(&source, &folder.join(commit), names)?;
     // An item may have moved to any crate.
-    let new = describe(root, &folder.join("current"), &libraries(root)?)?;
+    let new = describe(root, &folder.join("current"), &current)?;
     let mut breaks = BTreeSet::new();
     for name in names {
         let found = compare_crate(&program, &old, &new, name);
@@ -52,7 +57,11 @@ pub(crate) fn run(root: &Path, commit: &str, names: &[String]) -> Result<()> {
         breaks.extend(found.iter().map(|found| format!("{name}: {found}")));
     }
     let exceptions = std::fs::read_to_string(root.join(EXCEPTIONS))?;
-    let exceptions = report::exceptions(&exceptions).context(EXCEPTIONS)?;
+    let mut exceptions = report::exceptions(&exceptions).context(EXCEPTIONS)?;
+    // The newest release has all of these changes itself.
+    if commit == released::NEWEST {
+        exceptions.clear();
+    }
     let new_breaks = breaks.difference(&exceptions);
     let mut faults: Vec<String> = new_breaks.map(|line| format!("broken: {line}")).collect();
     // A later commit has some of the breaks itself.

@@ -71,13 +71,13 @@ enum Command {
     },
     /// Checks that no dependency has a known vulnerability; needs a connection to GitHub
     Advisories,
-    /// Compares the public interfaces of the crates with those of a release
+    /// Compares the public interfaces of the crates with those of the releases
     Interfaces {
         /// The crates, such as `wal`; all if none is given
         names: Vec<String>,
-        /// The commit of the release
-        #[arg(long, default_value = released::COMMIT)]
-        against: String,
+        /// The commits of the releases
+        #[arg(long, default_values = [released::NEWEST, released::COMMIT])]
+        against: Vec<String>,
     },
     /// Runs a fuzz target; needs a nightly compiler
     Fuzz {
@@ -200,7 +200,9 @@ fn run(command: Command) -> Result<()> {
             deps::run(root, alone)
         }
         Command::Advisories => deps::advisories(root),
-        Command::Interfaces { names, against } => interfaces::run(root, &against, &names),
+        Command::Interfaces { names, against } => against
+            .iter()
+            .try_for_each(|commit| interfaces::run(root, commit, &names)),
         Command::Fuzz { target, minutes } => fuzz::run(root, target.as_deref(), minutes),
         Command::Dockerfile { file } => dockerfile::run(root, &file),
         Command::Records => released::check_records(root),

@@ -10,8 +10,10 @@ use anyhow::{Context, Result, ensure};
 use crate::not_run::NotRun;
 use crate::shell;
 
-/// The release that later versions are compared with.
+/// The last release that knows no cluster levels.
 pub(crate) const COMMIT: &str = "3d8b71d2";
+/// The last row of the table in `docs/upgrading.md` that has a commit.
+pub(crate) const NEWEST: &str = "868b87c5";
 
 /// The fixtures, which never change, and the list, which only grows.
 const RECORDS: &str = "tests/released";

@@ -112,6 +112,15 @@ pub fn released(program: &str) -> Result<PathBuf> {
     )
 }
 
+/// A program of the newest release: `ferrod` or `ferroctl`.
+///
+/// # Errors
+/// When `cargo xtask install` has not built it here.
+pub fn newest_release(program: &str) -> Result<PathBuf> {
+    let folder = target_dir().join("tools/newest-release");
+    installed(folder.join(program), "newest-release")
+}
+
 /// The program of SeaweedFS.
 ///
 /// # Errors

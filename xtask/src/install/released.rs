@@ -1,4 +1,4 @@
-//! The programs of the released commit, built from the history of this repository.
+//! The programs of a release, built from the history of this repository.
 
 use std::path::Path;
 
@@ -7,9 +7,9 @@ use anyhow::Result;
 use crate::{released, shell};
 
 /// Builds `ferrod` and `ferroctl` into `folder`.
-pub(super) fn install(root: &Path, folder: &Path) -> Result<()> {
+pub(super) fn install(root: &Path, commit: &str, folder: &Path) -> Result<()> {
     let source = folder.join("source");
-    released::unpack(root, released::COMMIT, &source)?;
+    released::unpack(root, commit, &source)?;
     shell::run(
         shell::cargo(&source)
             .args(["build", "--release", "--locked", "--target-dir=target"])

@@ -1,6 +1,6 @@
 //! Each flag, command, route and metric that was ever released still exists.
 //!
-//! They are the lines of `tests/released/interface.txt`. Each commit counts as released, so the list
+//! They are the lines of `tests/released/interface.txt`. Any commit may become a release, so the list
 //! must also have all that is new. `UPDATE_EXPECT=1` adds lines, and never removes one.
 
 mod commands;

@@ -1,4 +1,5 @@
-//! A cluster of the last release without levels is rolled forward and back while clients write.
+//! Clusters of the newest release, and of the last one without levels, are rolled forward and back
+//! while clients write.
 
 use std::path::PathBuf;
 
@@ -19,6 +20,9 @@ pub struct Options {
     /// The new server; ferrod if not given
     #[arg(long)]
     pub subject: Option<PathBuf>,
+    /// Leaves out the release without levels
+    #[arg(long)]
+    pub only_newest: bool,
 }
 
 /// Runs it and prints what was checked.
@@ -28,8 +32,35 @@ pub struct Options {
 /// # Errors
 /// If a write is lost, members differ, or the old program is let in above its level.
 pub fn run(options: &Options) -> Result<()> {
-    let old = Program::new(binaries::released("ferrod")?);
     let new = Program::under_test(options.subject.as_deref())?;
+    from_newest(&new).context("from the newest release")?;
+    match options.only_newest {
+        true => Ok(()),
+        false => from_level_1(new),
+    }
+}
+
+/// As the manual says: the level is held until the way back is no longer needed.
+fn from_newest(new: &Program) -> Result<()> {
+    let old = Program::new(binaries::newest_release("ferrod")?);
+    run_test(async |folder| {
+        let mut cluster = Cluster::start(old.clone(), folder, 3).await?;
+        let level = cluster.metric(0, "ferrod_server_supported_level").await? as u32;
+        wait_for_level(&cluster, level).await?;
+        let load = Load::start(cluster.endpoints(), 4);
+        let held = new.clone().flag(format!("--max-cluster-level={level}"));
+        roll(&mut cluster, &held, &load).await.context("forward")?;
+        roll(&mut cluster, &old, &load).await.context("back")?;
+        roll(&mut cluster, new, &load)
+            .await
+            .context("forward for good")?;
+        wait_for_level(&cluster, ClusterLevel::SUPPORTED.0).await?;
+        finish(&cluster, load, level).await
+    })
+}
+
+fn from_level_1(new: Program) -> Result<()> {
+    let old = Program::new(binaries::released("ferrod")?);
     crate::life_cycle::behind_an_older_member(&old, new.path())?;
     run_test(async |folder| {
         let mut cluster = Cluster::start(old.clone(), folder, 3).await?;
@@ -49,16 +80,20 @@ pub fn run(options: &Options) -> Result<()> {
             .context("forward for good")?;
         wait_for_level(&cluster, ClusterLevel::SUPPORTED.0).await?;
         keeps_out(&mut cluster, &old, &new).await?;
-        load.progress(WRITES).await?;
-        let written = load.finish().await?;
-        cluster.verify(&written).await?;
-        cluster.check_same_data().await?;
-        println!(
-            "upgrade: forward, back and forward with {} acknowledged writes",
-            written.acknowledged()
-        );
-        Ok(())
+        finish(&cluster, load, 1).await
     })
+}
+
+async fn finish(cluster: &Cluster, load: Load, first_level: u32) -> Result<()> {
+    load.progress(WRITES).await?;
+    let written = load.finish().await?;
+    cluster.verify(&written).await?;
+    cluster.check_same_data().await?;
+    println!(
+        "upgrade from level {first_level}: forward, back and forward with {} acknowledged writes",
+        written.acknowledged()
+    );
+    Ok(())
 }
 
 async fn roll(cluster: &mut Cluster, program: &Program, load: &Load) -> Result<()> {
