@@ -5,7 +5,7 @@
 //! `/etc/resolv.conf` that names this server. That needs Linux and root; otherwise the suite
 //! reports that it did not run.
 
-mod name_server;
+pub(crate) mod name_server;
 mod service;
 
 use std::ffi::OsString;

@@ -8,6 +8,7 @@
 
 mod bystanders;
 mod certificates;
+pub mod mishaps;
 mod model;
 mod operation;
 mod operator;

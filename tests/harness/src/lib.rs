@@ -47,6 +47,7 @@ pub mod header_table;
 pub mod http2;
 pub mod leader_kills;
 pub mod member_files;
+pub mod native;
 pub mod not_judged;
 pub mod page_cache;
 pub mod pages;

@@ -119,8 +119,8 @@ const MIXED: &[EndToEnd] = &[
 /// an etcd 3.7 with a lower patch number for a downgrade.
 const MIXED_JUDGES: EndToEnd = ("judges of mixed versions", "judges");
 
-/// The parts whose one suite needs a tool that the others do not.
-const WITH_TOOL: [(&str, &str, EndToEnd); 4] = [
+/// The parts whose one suite needs tools that the others do not.
+const WITH_TOOL: [(&str, &str, EndToEnd); 7] = [
     (
         "bucket-seaweedfs",
         "seaweedfs",
@@ -130,7 +130,29 @@ const WITH_TOOL: [(&str, &str, EndToEnd); 4] = [
         ),
     ),
     ("life-cycle", "released", ("life cycle", "life-cycle")),
-    ("upgrade", "released", ("rolling upgrade", "upgrade")),
+    (
+        "upgrade",
+        "released newest-release",
+        ("rolling upgrade", "upgrade"),
+    ),
+    (
+        "mishaps-1",
+        "newest-release prometheus",
+        ("each mishap alone", "mishaps --each --jobs=12"),
+    ),
+    (
+        "mishaps-2",
+        "newest-release prometheus",
+        ("mishaps together", "mishaps --seeds=180 --jobs=12"),
+    ),
+    (
+        "mishaps-3",
+        "newest-release prometheus",
+        (
+            "mishaps together",
+            "mishaps --seed=181 --seeds=180 --jobs=12",
+        ),
+    ),
     ("v2", "etcd-3.4", ("beside etcd 3.4", "beside-v2 --seeds=8")),
 ];
 
@@ -177,10 +199,12 @@ pub(super) fn all(root: &Path) -> Result<Vec<Part>> {
         let suites = suites.iter().map(|suite| end_to_end(root, suite));
         parts.push(Part::on_programs(root, name, suites.collect()));
     }
-    for (name, tool, suite) in WITH_TOOL {
+    for (name, tools, suite) in WITH_TOOL {
         let mut suite = end_to_end(root, &suite);
         // Without the tool the suite ends here, as not run.
-        suite.commands.insert(0, xtask(root, &["install", tool]));
+        let mut install = xtask(root, &["install"]);
+        install.args(tools.split(' '));
+        suite.commands.insert(0, install);
         parts.push(Part::on_programs(root, name, vec![suite]));
     }
     parts.extend(ETCD_PEERS.map(|version| mixed(root, version)));

@@ -71,6 +71,8 @@ enum Suite {
     InPlace(in_place::Options),
     /// A random sequence of all that an operator does, with each member compared after each step
     LifeCycle(life_cycle::Options),
+    /// The operator errs, the world is slow and data are extreme, and ferrod does no worse than etcd
+    Mishaps(life_cycle::mishaps::Options),
     /// The commands in the pages of the manual do what the pages say
     Manual(manual::Options),
     /// A cluster grows and shrinks under load and loses nothing
@@ -162,6 +164,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::Operation => operation::run_on_etcd(),
         Suite::Tls(options) => tls::run(&options),
         Suite::LifeCycle(options) => life_cycle::run(&options),
+        Suite::Mishaps(options) => life_cycle::mishaps::run(&options),
         Suite::Chains(options) => chains::run(&options),
         Suite::ServerNames => tls::server_names(),
         Suite::Manual(options) => manual::run(&options),

@@ -7,12 +7,11 @@
 use std::ffi::OsString;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
 use ferrod_harness::member_files::member_dir;
-use ferrod_harness::{Cluster, Load, PATIENCE, Program, binaries, run_test};
+use ferrod_harness::{Cluster, Load, PATIENCE, Program, native, run_test};
 use ferrod_proto::etcdserverpb::CompactionRequest;
 
 /// With fewer, the calls are not counted properly.
@@ -28,11 +27,7 @@ const SIGKILL: i32 = 9;
 pub fn run() -> Result<()> {
     let tools = tempfile::tempdir()?;
     let killer = tools.path().join("kill_in_shrink");
-    let source = binaries::workspace().join("tests/native/kill_in_shrink.c");
-    let mut build = Command::new("cc");
-    build.args(["-O2", "-Wall", "-o"]).arg(&killer).arg(source);
-    let built = build.status().context("run cc, the C compiler")?;
-    ensure!(built.success(), "building the killer failed");
+    native::build("kill_in_shrink", &killer, &[])?;
     // With a small quota, little free space is worth a copy.
     let program = Program::ferrod()?
         .flag("--quota-backend-bytes=16777216")

@@ -8,6 +8,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use tokio::sync::watch;
 
 use super::DOMAIN;
 
@@ -19,16 +20,17 @@ const ANSWER: u16 = 0x8180;
 const NO_SUCH_NAME: u16 = 3;
 
 /// A name server that does not answer yet.
-pub(super) struct NameServer {
+pub(crate) struct NameServer {
     socket: UdpSocket,
     address: Ipv4Addr,
     services: BTreeMap<String, Vec<(String, u16)>>,
-    hosts: Vec<String>,
+    hosts: BTreeMap<String, Ipv4Addr>,
 }
 
 /// A running name server. It stops when dropped.
-pub(super) struct Serving {
+pub(crate) struct Serving {
     stop: Arc<AtomicBool>,
+    delay: watch::Sender<Option<Duration>>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -36,14 +38,17 @@ impl NameServer {
     /// Takes an address of the loopback network that no other run of this test has.
     pub(super) fn bind() -> Result<NameServer> {
         let [.., high, low] = std::process::id().to_be_bytes();
-        let address = Ipv4Addr::new(127, 53, high, low.max(1));
+        NameServer::bind_at(Ipv4Addr::new(127, 53, high, low.max(1)))
+    }
+
+    pub(crate) fn bind_at(address: Ipv4Addr) -> Result<NameServer> {
         let socket = UdpSocket::bind((address, PORT));
         let socket = socket.with_context(|| format!("listen on {address}:{PORT}"))?;
         Ok(NameServer {
             socket,
             address,
             services: BTreeMap::new(),
-            hosts: Vec::new(),
+            hosts: BTreeMap::new(),
         })
     }
 
@@ -60,29 +65,41 @@ impl NameServer {
 
     /// A name of this machine.
     pub(super) fn host(&mut self, host: &str) {
-        self.hosts.push(host.to_owned());
+        self.host_at(host, Ipv4Addr::LOCALHOST);
+    }
+
+    pub(crate) fn host_at(&mut self, host: &str, address: Ipv4Addr) {
+        self.hosts.insert(host.to_owned(), address);
     }
 
     /// Begins to answer.
-    pub(super) fn serve(self) -> Result<Serving> {
+    pub(crate) fn serve(self) -> Result<Serving> {
         self.socket
             .set_read_timeout(Some(Duration::from_millis(100)))?;
         let stop = Arc::new(AtomicBool::new(false));
         let stopping = stop.clone();
+        let (delay, current_delay) = watch::channel(Some(Duration::ZERO));
+        let socket = Arc::new(self.socket.try_clone()?);
         let thread = std::thread::spawn(move || {
             let mut query = [0; 512];
             while !stopping.load(Ordering::Relaxed) {
                 let Ok((length, from)) = self.socket.recv_from(&mut query) else {
                     continue;
                 };
-                if let Some(answer) = self.answer(&query[..length]) {
-                    // If the response is lost, the resolver asks again.
-                    let _lost = self.socket.send_to(&answer, from);
+                let answer = self.answer(&query[..length]);
+                if let Some((answer, delay)) = answer.zip(*current_delay.borrow()) {
+                    let socket = socket.clone();
+                    std::thread::spawn(move || {
+                        std::thread::park_timeout(delay);
+                        // If the response is lost, the resolver asks again.
+                        let _lost = socket.send_to(&answer, from);
+                    });
                 }
             }
         });
         Ok(Serving {
             stop,
+            delay,
             thread: Some(thread),
         })
     }
@@ -93,13 +110,13 @@ impl NameServer {
         let kind = u16::from_be_bytes([*rest.first()?, *rest.get(1)?]);
         let question = &query[12..query.len() - rest.len() + 4];
         let services = self.services.get(&name);
-        let is_host = self.hosts.contains(&name);
+        let host = self.hosts.get(&name);
         let records: Vec<Vec<u8>> = match kind {
             TYPE_SRV => services.into_iter().flatten().map(srv).collect(),
-            TYPE_A if is_host => vec![Ipv4Addr::LOCALHOST.octets().to_vec()],
+            TYPE_A => host.iter().map(|host| host.octets().to_vec()).collect(),
             _ => Vec::new(),
         };
-        let known = services.is_some() || is_host;
+        let known = services.is_some() || host.is_some();
         let flags = ANSWER | if known { 0 } else { NO_SUCH_NAME };
         let mut answer = query[..2].to_vec();
         for word in [flags, 1, records.len() as u16, 0, 0] {
@@ -115,6 +132,13 @@ impl NameServer {
             answer.extend(record);
         }
         Some(answer)
+    }
+}
+
+impl Serving {
+    /// Sets how late it answers; `None` means never.
+    pub(crate) fn set_delay(&self, delay: Option<Duration>) {
+        self.delay.send_replace(delay);
     }
 }
 

@@ -334,6 +334,26 @@ impl Model {
         self.check_stranger(endpoint).await
     }
 
+    /// What a voter lacks of the model, in a cluster to which others have written too.
+    pub(super) async fn lost_at(&self, endpoint: &str) -> Result<Option<&'static str>> {
+        let client = self.connect(endpoint).await?;
+        let keys = client.get(KeyRange::prefix("key-")).await?.kvs;
+        let leases = client.lease_list().await?.leases;
+        let leases = leases.iter().map(|lease| lease.id).collect();
+        let users = BTreeSet::from_iter(client.user_list().await?.users);
+        let roles = BTreeSet::from_iter(client.role_list().await?.roles);
+        let kept = [
+            ("keys", keys.iter().eq(self.keys.values())),
+            ("leases", self.leases.is_subset(&leases)),
+            ("users", self.users.is_subset(&users)),
+            ("roles", self.users.is_subset(&roles)),
+        ];
+        Ok(kept
+            .iter()
+            .find(|(_, is_kept)| !is_kept)
+            .map(|(what, _)| *what))
+    }
+
     /// Checks that a voter or a learner refuses a client without a password, if it must.
     pub(super) async fn check_stranger(&self, endpoint: &str) -> Result<()> {
         let request = RangeRequest {

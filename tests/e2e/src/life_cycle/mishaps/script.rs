@@ -1,0 +1,473 @@
+//! What happens on a bad day, drawn from a seed or read from its text.
+
+use std::fmt;
+use std::str::FromStr;
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::ValueEnum;
+use fastrand::Rng;
+use serde::{Deserialize, Serialize};
+
+use super::flags;
+
+/// What can go wrong. Overlapping mishaps begin in this order of their families: the operator, the
+/// world, the data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
+pub(super) enum Kind {
+    /// Members restart with empty directories.
+    Wipe,
+    /// Directories are deleted under running members, which restart later.
+    WipeRunning,
+    /// Members get a copy of another one's directory.
+    Copy,
+    /// Members exchange their directories.
+    Swap,
+    /// Directories are set back to snapshots of their volumes.
+    Revert,
+    /// The same, but each member was restarted after its snapshot.
+    RevertOlder,
+    /// One flag of one member has another value, and clients try that member's limits.
+    Flag,
+    /// Two more members start without `member add`.
+    Scale,
+    /// Members run the newest release.
+    OldImage,
+    /// Members are started with etcd on whatever directory they have.
+    EtcdImage,
+    /// Each command of an operator is given twice.
+    Repeat,
+    /// Commands and starts are killed in the middle.
+    Interrupt,
+
+    /// Machines are off.
+    Down,
+    /// Each look-up takes seconds, and members restart.
+    LateNames,
+    /// The first of two name servers is dead, and members restart.
+    DeadNameServer,
+    /// No name resolves, and members restart.
+    NoNames,
+    /// Members can call, but cannot be called.
+    ClosedPort,
+    /// Members restart with nothing in the page cache, and sync slowly.
+    ColdDisk,
+    /// Other files take all space.
+    FullDisk,
+    /// Members stand still five sixths of the time, as under a limit of their container.
+    BusyProcessor,
+    /// The time of day jumps a year ahead.
+    ClockAhead,
+    /// The time of day jumps a year back.
+    ClockBehind,
+    /// A watcher and a backup are not read.
+    StalledReader,
+
+    /// The store never has a key: clients write leases.
+    NoKeys,
+    /// Keys, users and roles have the longest names that etcd takes.
+    LongNames,
+    /// Requests are as large and as deep as members take them.
+    EdgeRequests,
+    /// Twice the quota is written, with compactions that keep the store far below it.
+    Churn,
+    /// One compaction frees 20,000 rows.
+    ManyRows,
+    /// One compaction frees a million rows. That takes minutes, so no seed draws it.
+    MillionRows,
+}
+
+impl Kind {
+    /// These kinds and those between them, each as often as its weight.
+    fn family(first: Kind, last: Kind) -> Vec<Kind> {
+        let all = Kind::value_variants().iter().copied();
+        let family = all.filter(|kind| (first..=last).contains(kind));
+        family.flat_map(|kind| vec![kind; kind.weight()]).collect()
+    }
+
+    /// What clusters meet more often is drawn more often.
+    fn weight(self) -> usize {
+        match self {
+            Kind::Flag => 6,
+            Kind::Wipe | Kind::Down => 4,
+            Kind::Churn => 2,
+            _ => 1,
+        }
+    }
+
+    /// How many of three members it can strike.
+    fn counts(self) -> &'static [usize] {
+        match self {
+            Kind::Swap => &[2, 3],
+            Kind::Copy => &[1, 2],
+            Kind::Flag | Kind::Scale | Kind::Repeat => &[1],
+            _ if self >= Kind::StalledReader => &[1],
+            _ => &[1, 2, 3],
+        }
+    }
+
+    fn needs_names(self) -> bool {
+        matches!(self, Kind::LateNames | Kind::DeadNameServer | Kind::NoNames)
+    }
+
+    fn needs_peers(self) -> bool {
+        matches!(self, Kind::Copy | Kind::Swap | Kind::ClosedPort)
+    }
+}
+
+/// Whose flags the members have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+pub(super) enum Deployment {
+    /// Addresses. Each member lists itself and those before it, and all but the first have joined.
+    Kubeadm,
+    /// Names. All members list all, and get a new list when the set is scaled.
+    StatefulSet,
+    /// Names. All members list all, for ever.
+    Systemd,
+}
+
+/// Which programs the members run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+pub(super) enum Lineup {
+    Etcd,
+    Ferrod,
+    Mixed,
+}
+
+/// A set of members. The text `13` means the first and the third, which are 0 and 2 in code.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Members(u8);
+
+impl Members {
+    pub(super) fn iter(self) -> impl Iterator<Item = usize> {
+        (0..8).filter(move |member| self.has(*member))
+    }
+
+    pub(super) fn has(self, member: usize) -> bool {
+        self.0 & (1 << member) != 0
+    }
+
+    pub(super) fn count(self) -> usize {
+        self.iter().count()
+    }
+
+    pub(super) fn first(self) -> usize {
+        self.0.trailing_zeros() as usize
+    }
+
+    pub(super) fn with(self, others: Members) -> Members {
+        Members(self.0 | others.0)
+    }
+
+    pub(super) fn without(self, others: Members) -> Members {
+        Members(self.0 & !others.0)
+    }
+
+    pub(super) fn among(self, others: Members) -> Members {
+        Members(self.0 & others.0)
+    }
+
+    fn draw(rng: &mut Rng, size: usize, count: usize) -> Members {
+        rng.choose_multiple(0..size, count).into_iter().collect()
+    }
+}
+
+impl FromIterator<usize> for Members {
+    fn from_iter<I: IntoIterator<Item = usize>>(members: I) -> Members {
+        Members(members.into_iter().fold(0, |set, member| set | 1 << member))
+    }
+}
+
+/// One thing that goes wrong, such as `wipe@13` or `flag@2:pre-vote=false`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Mishap {
+    pub(super) kind: Kind,
+    pub(super) who: Members,
+    /// `NAME=VALUE` for [`Kind::Flag`], and else empty.
+    pub(super) flag: String,
+}
+
+impl Mishap {
+    pub(super) fn flag_name(&self) -> &str {
+        self.flag.split_once('=').map_or("", |(name, _)| name)
+    }
+}
+
+/// A cluster and its mishaps, such as `kubeadm/3/leader=2/etcd=13/wipe@1,churn@2`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Script {
+    pub(super) deployment: Deployment,
+    /// One member or three.
+    pub(super) size: usize,
+    /// Who leads at the beginning, and again after a flag was changed.
+    pub(super) leader: usize,
+    /// Who runs etcd in the mixed cluster.
+    mixed_etcd: Members,
+    pub(super) mishaps: Vec<Mishap>,
+}
+
+impl Script {
+    pub(super) fn draw(seed: u64) -> Script {
+        let rng = &mut Rng::with_seed(seed);
+        let operator = Kind::family(Kind::Wipe, Kind::Interrupt);
+        let world = Kind::family(Kind::Down, Kind::StalledReader);
+        let data = Kind::family(Kind::NoKeys, Kind::ManyRows);
+        let families = [&operator, &operator, &world, &world, &data];
+        let count = pick(rng, &[1, 2, 2, 2, 2, 3, 3, 3]);
+        let mut kinds = Vec::new();
+        for family in rng.choose_multiple(families, count) {
+            kinds.push(pick(rng, family));
+        }
+        kinds.sort();
+        kinds.dedup();
+        let size = match kinds.iter().any(|kind| kind.needs_peers()) {
+            true => 3,
+            false => pick(rng, &[1, 3, 3, 3, 3, 3, 3, 3]),
+        };
+        let mishaps = kinds.into_iter().map(|kind| {
+            // Few members are struck more often than many.
+            let count = pick(rng, kind.counts()).min(pick(rng, kind.counts()));
+            Mishap {
+                kind,
+                who: Members::draw(rng, size, count),
+                flag: match kind {
+                    Kind::Flag => flags::draw(rng),
+                    _ => String::new(),
+                },
+            }
+        });
+        let mishaps = mishaps.collect();
+        Script::around(rng, size, mishaps)
+    }
+
+    /// Each kind with each number of members, and each change of a flag.
+    pub(super) fn each_alone() -> Vec<Script> {
+        let rng = &mut Rng::with_seed(1);
+        let mut scripts = Vec::new();
+        for &kind in Kind::value_variants() {
+            let flags = match kind {
+                Kind::Flag => flags::changes(),
+                _ => vec![String::new()],
+            };
+            for flag in flags {
+                for &count in kind.counts() {
+                    let (who, flag) = (Members::draw(rng, 3, count), flag.clone());
+                    scripts.push(Script::around(rng, 3, vec![Mishap { kind, who, flag }]));
+                }
+            }
+        }
+        scripts
+    }
+
+    fn around(rng: &mut Rng, size: usize, mishaps: Vec<Mishap>) -> Script {
+        let deployments = match mishaps.iter().any(|mishap| mishap.kind.needs_names()) {
+            true => &[Deployment::StatefulSet, Deployment::Systemd],
+            false => Deployment::value_variants(),
+        };
+        let etcd_count = rng.usize(1..=2);
+        Script {
+            deployment: pick(rng, deployments),
+            size,
+            leader: rng.usize(..size),
+            mixed_etcd: Members::draw(rng, size, etcd_count),
+            mishaps,
+        }
+    }
+
+    /// The lineups that are compared with etcd.
+    pub(super) fn lineups(&self) -> &'static [Lineup] {
+        match self.size {
+            1 => &[Lineup::Ferrod],
+            _ => &[Lineup::Ferrod, Lineup::Mixed],
+        }
+    }
+
+    /// The members of the cluster.
+    pub(super) fn all(&self) -> Members {
+        (0..self.size).collect()
+    }
+
+    /// The processes that are started without being members.
+    pub(super) fn strays(&self) -> Members {
+        let count = if self.has(&[Kind::Scale]) { 2 } else { 0 };
+        (self.size..self.size + count).collect()
+    }
+
+    /// Members and strays.
+    pub(super) fn machines(&self) -> Members {
+        self.all().with(self.strays())
+    }
+
+    pub(super) fn is_majority(&self, members: Members) -> bool {
+        members.among(self.all()).count() > self.size / 2
+    }
+
+    /// Who runs etcd at first.
+    pub(super) fn etcd(&self, lineup: Lineup) -> Members {
+        match lineup {
+            Lineup::Etcd => self.machines(),
+            Lineup::Ferrod => Members::default(),
+            Lineup::Mixed => self.mixed_etcd,
+        }
+    }
+
+    pub(super) fn has(&self, kinds: &[Kind]) -> bool {
+        self.struck_by(kinds).count() > 0
+    }
+
+    pub(super) fn struck_by(&self, kinds: &[Kind]) -> Members {
+        self.struck(|mishap| kinds.contains(&mishap.kind))
+    }
+
+    pub(super) fn with_flag(&self, names: &[&str]) -> Members {
+        self.struck(|mishap| names.contains(&mishap.flag_name()))
+    }
+
+    fn struck(&self, which: impl Fn(&&Mishap) -> bool) -> Members {
+        let mishaps = self.mishaps.iter().filter(which);
+        mishaps.flat_map(|mishap| mishap.who.iter()).collect()
+    }
+
+    /// Who runs, at some time, without data that it has acknowledged.
+    pub(super) fn without_data(&self) -> Members {
+        use Kind::{Copy, Revert, RevertOlder, Swap, Wipe, WipeRunning};
+        let lost = self.struck_by(&[Wipe, WipeRunning, Copy, Revert, RevertOlder]);
+        let lost = lost.with(self.with_flag(&["data-dir", "wal-dir"]));
+        // A swap passes the loss on.
+        let swapped = self.struck_by(&[Swap]);
+        match lost.among(swapped).count() {
+            0 => lost,
+            _ => lost.with(swapped),
+        }
+    }
+
+    /// Whether a majority has its data throughout, and the operator has not split the cluster.
+    pub(super) fn keeps_data(&self) -> bool {
+        self.is_majority(self.all().without(self.without_data()))
+            && (self.size == 1 || self.with_flag(&["force-new-cluster"]).count() == 0)
+    }
+
+    /// The processes of etcd that may serve an empty or old store, which is no fault of ferrod.
+    pub(super) fn unreliable(&self, lineup: Lineup) -> Members {
+        let etcd = self.etcd(lineup).with(self.struck_by(&[Kind::EtcdImage]));
+        etcd.among(self.without_data().with(self.strays()))
+    }
+}
+
+pub(super) fn pick<T: Clone>(rng: &mut Rng, choices: &[T]) -> T {
+    choices[rng.usize(..choices.len())].clone()
+}
+
+fn name_of(value: &impl ValueEnum) -> String {
+    let value = value.to_possible_value().expect("no variant is hidden");
+    value.get_name().to_owned()
+}
+
+fn named<T: ValueEnum>(name: &str) -> Result<T> {
+    T::from_str(name, false).map_err(anyhow::Error::msg)
+}
+
+impl fmt::Display for Lineup {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(&name_of(self))
+    }
+}
+
+impl fmt::Display for Members {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.count() {
+            0 => out.write_str("none"),
+            _ => self
+                .iter()
+                .try_for_each(|member| write!(out, "{}", member + 1)),
+        }
+    }
+}
+
+impl fmt::Display for Mishap {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let colon = if self.flag.is_empty() { "" } else { ":" };
+        write!(
+            out,
+            "{}@{}{colon}{}",
+            name_of(&self.kind),
+            self.who,
+            self.flag
+        )
+    }
+}
+
+impl fmt::Display for Script {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mishaps: Vec<String> = self.mishaps.iter().map(Mishap::to_string).collect();
+        let (deployment, mishaps) = (name_of(&self.deployment), mishaps.join(","));
+        let (size, leader, etcd) = (self.size, self.leader + 1, self.mixed_etcd);
+        write!(
+            out,
+            "{deployment}/{size}/leader={leader}/etcd={etcd}/{mishaps}"
+        )
+    }
+}
+
+impl FromStr for Script {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> Result<Script> {
+        let parts: Vec<&str> = text.split('/').collect();
+        let [deployment, size @ ("1" | "3"), leader, etcd, mishaps] = parts[..] else {
+            bail!("a script looks like kubeadm/3/leader=2/etcd=13/wipe@1,churn@2");
+        };
+        let size = size.parse()?;
+        let members = |text: &str| {
+            let is_named = |member: &usize| text.contains(&(member + 1).to_string());
+            let members: Members = (0..size).filter(is_named).collect();
+            ensure!(
+                members.count() == text.len().max(1),
+                "{text:?} are no members"
+            );
+            Ok(members)
+        };
+        let mishap = |text: &str| {
+            let (text, flag) = text.split_once(':').unwrap_or((text, ""));
+            let (kind, who) = text.split_once('@').context("a mishap looks like wipe@1")?;
+            Ok(Mishap {
+                kind: named(kind)?,
+                who: members(who)?,
+                flag: flag.to_owned(),
+            })
+        };
+        Ok(Script {
+            deployment: named(deployment)?,
+            size,
+            leader: members(leader.trim_start_matches("leader="))?.first(),
+            mixed_etcd: members(etcd.trim_start_matches("etcd="))?,
+            mishaps: mishaps.split(',').map(mishap).collect::<Result<_>>()?,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_script_is_read_as_it_was_printed() {
+        for script in (1..400).map(Script::draw).chain(Script::each_alone()) {
+            assert_eq!(script.to_string().parse::<Script>().unwrap(), script);
+        }
+        assert!(
+            "systemd/1/leader=1/etcd=1/wipe@2"
+                .parse::<Script>()
+                .is_err()
+        );
+    }
+
+    #[test]
+    fn the_seeds_of_the_nightly_run_have_300_combinations_and_each_kind() {
+        let mut scripts: Vec<Script> = (1..=360).map(Script::draw).collect();
+        scripts.retain(|script| script.mishaps.len() > 1);
+        assert!(scripts.len() >= 300, "{}", scripts.len());
+        for kind in Kind::family(Kind::Wipe, Kind::ManyRows) {
+            assert!(scripts.iter().any(|script| script.has(&[kind])), "{kind:?}");
+        }
+    }
+}
