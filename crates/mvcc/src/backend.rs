@@ -155,6 +155,17 @@ pub enum Room {
     None,
 }
 
+/// A commit that did not fit on the disk. It has changed nothing, and the backend takes more.
+#[derive(Debug, thiserror::Error)]
+#[error("rolled back")]
+pub(crate) struct RolledBack(#[source] pub(crate) Error);
+
+impl RolledBack {
+    pub(crate) fn is_cause_of(error: &Error) -> bool {
+        matches!(error, Error::Backend { source, .. } if source.is::<RolledBack>())
+    }
+}
+
 /// The key and the value of a row.
 pub type Row<'s> = (&'s [u8], &'s [u8]);
 
@@ -176,7 +187,7 @@ pub trait Backend: Send + Sync + std::fmt::Debug + 'static {
     ///
     /// # Errors
     /// Any error poisons the backend: nothing is known about what is on disk, so the member must
-    /// stop.
+    /// stop. The exception is a commit that a full disk has refused and that was rolled back.
     fn commit(&self, batch: &WriteBatch) -> Result<(), Error>;
 
     /// Begins a read transaction on the state after the latest commit.
@@ -200,12 +211,21 @@ pub trait Backend: Send + Sync + std::fmt::Debug + 'static {
 
     /// Returns whether the disk has space for a commit that writes this many bytes.
     ///
-    /// Call this before a commit, because a commit without enough space poisons the backend, like
-    /// any failed commit.
+    /// Call this before a commit, because a commit without enough space may poison the backend,
+    /// and takes the last blocks of the disk.
     ///
     /// # Errors
     /// [`Error::Backend`] when the file system does not answer.
     fn room(&self, bytes: u64) -> Result<Room, Error>;
+
+    /// Returns about how many bytes of short rows still fit, in the reserve too.
+    ///
+    /// # Errors
+    /// Like [`Backend::room`].
+    #[doc(hidden)]
+    fn spare_bytes(&self) -> Result<u64, Error> {
+        Ok(u64::MAX)
+    }
 
     /// Rewrites the store into a new, packed file, and continues with that. Commits and read
     /// transactions are possible meanwhile.

@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, TryRecvError};
 use std::time::Duration;
 
-use crate::backend::{Op, Room, WriteBatch};
+use crate::backend::{Op, RolledBack, Room, WriteBatch};
 use crate::flush_channel::{Flushed, SmallRow, ToFlusher};
 use crate::meta::{CONSISTENT_INDEX, FINISHED_COMPACTION, TERM, compaction_row, number_row};
 use crate::options::KeySpaceOptions;
@@ -43,6 +43,8 @@ pub struct Flusher {
     wanted: bool,
     /// Whether the disk had no space for the last flush. The next one then waits for a while.
     stalled: bool,
+    /// Number of flushes that leave the new rows alone, because they did not fit.
+    flushes_to_skip: u32,
     /// Whether the key space was dropped.
     closed: bool,
     /// Whether the deletes must wait for now.
@@ -54,6 +56,9 @@ pub struct Flusher {
 /// Number of steps in which all waiting deletes are done, if each step stays within its limits.
 const STEPS: usize = 64;
 const STEP_ROWS_MIN: usize = 500;
+
+/// Flushes between two attempts with rows that did not fit, because each may write them all.
+const SKIPPED_FLUSHES: u32 = 4;
 
 /// Maximum number of changes for which memory is kept between two flushes: about a flush full of
 /// small rows.
@@ -120,6 +125,7 @@ impl Flusher {
             view_number: 0,
             wanted: false,
             stalled: false,
+            flushes_to_skip: 0,
             closed: false,
             deletes_held: false,
             poisoned: false,
@@ -195,7 +201,8 @@ impl Flusher {
     ///
     /// The commit also contains one step of the waiting deletes, because each commit costs a sync
     /// anyway. [`FlushProgress::disk_full`] is set when the disk is full. If even the reserve is
-    /// too small, nothing is written, and [`Flusher::wait`] reports no work until the next call.
+    /// too small, only deletes are written. Without those, [`Flusher::wait`] reports no work until
+    /// the next call.
     ///
     /// # Errors
     /// Those of the backend. After an error every call returns [`Error::Poisoned`].
@@ -204,12 +211,9 @@ impl Flusher {
         let _whole = shared.gate.lock();
         fail::fail_point!("flushBeforeCollect");
         let (room, delete_rows_max) = self.room()?;
-        self.stalled = room == Room::None;
-        if self.stalled {
-            return Ok(FlushProgress {
-                disk_full: true,
-                ..self.progress(Deleted::default())
-            });
+        if room == Room::None || self.flushes_to_skip > 0 {
+            self.flushes_to_skip = self.flushes_to_skip.saturating_sub(1);
+            return self.only_delete();
         }
         // The view must be read first: all rows that belong to it were sent before it was
         // published.
@@ -229,10 +233,17 @@ impl Flusher {
             self.add_applied(&view, ops);
         }
         *shared.sizes_before_commit.lock() = Some(shared.backend.sizes()?);
-        self.commit(&changes)?;
+        let has_fit = self.commit(&changes)?;
         changes.ops.clear();
         changes.ops.shrink_to(OPS_KEPT_MAX);
         self.changes = changes;
+        if !has_fit {
+            shared.count_as_flushed(0);
+            self.flushes_to_skip = SKIPPED_FLUSHES;
+            return self.only_delete();
+        }
+        self.stalled = false;
+        self.staged.retain(|(number, _)| *number > view.view_number);
 
         fail::fail_point!("flushAfterCommit");
         self.view_number = view.view_number;
@@ -256,6 +267,24 @@ impl Flusher {
             disk_full: room == Room::Last,
             rows_written,
             bytes_written: bytes,
+            ..self.progress(deleted)
+        })
+    }
+
+    /// Deletes superseded rows while the new ones do not fit, which may make room for these.
+    fn only_delete(&mut self) -> Result<FlushProgress, Error> {
+        self.take_messages();
+        let mut changes = WriteBatch::default();
+        let mut deleted = Deleted::default();
+        if self.may_delete() && self.shared.backend.room(0)? != Room::None {
+            deleted = self.add_deletes(&mut changes.ops, self.step_rows().min(STEP_ROWS_MIN));
+        }
+        if !self.commit(&changes)? {
+            deleted = Deleted::default();
+        }
+        self.stalled = !deleted.is_step();
+        Ok(FlushProgress {
+            disk_full: true,
             ..self.progress(deleted)
         })
     }
@@ -313,28 +342,22 @@ impl Flusher {
 
     /// Adds the small rows of views up to this one, each row once, and returns the number of bytes
     /// of all rows.
-    fn add_small_rows(&mut self, view: &View, ops: &mut Vec<Op>) -> usize {
+    fn add_small_rows(&self, view: &View, ops: &mut Vec<Op>) -> usize {
         let mut newest = BTreeMap::new();
         let mut bytes = 0;
-        while self
-            .staged
-            .front()
-            .is_some_and(|(view_number, _)| *view_number <= view.view_number)
-        {
-            let (_, rows) = self.staged.pop_front().expect("looked at just now");
-            for row in rows {
-                bytes += row.bytes();
-                newest.insert((row.bucket, row.key), row.value);
-            }
+        let staged = self.staged.iter();
+        let published = staged.take_while(|(number, _)| *number <= view.view_number);
+        for row in published.flat_map(|(_, rows)| rows) {
+            bytes += row.bytes();
+            newest.insert((row.bucket, &row.key), &row.value);
         }
-        ops.extend(
-            newest
-                .into_iter()
-                .map(|((bucket, key), value)| match value {
-                    Some(value) => Op::Put { bucket, key, value },
-                    None => Op::Delete { bucket, key },
-                }),
-        );
+        ops.extend(newest.into_iter().map(|((bucket, key), value)| {
+            let key = key.clone();
+            match value.clone() {
+                Some(value) => Op::Put { bucket, key, value },
+                None => Op::Delete { bucket, key },
+            }
+        }));
         bytes
     }
 
@@ -365,12 +388,12 @@ impl Flusher {
     }
 
     /// Adds the next deletes. If these finish a compaction, also records that.
-    fn add_deletes(&mut self, ops: &mut Vec<Op>, rows_max: usize) -> Deleted {
+    fn add_deletes(&self, ops: &mut Vec<Op>, rows_max: usize) -> Deleted {
         let before = ops.len();
         if !self.may_delete() {
             return Deleted::default();
         }
-        let Some(step) = self.deletes.next(rows_max) else {
+        let Some(step) = self.deletes.peek(rows_max) else {
             return Deleted::default();
         };
         // Readers must be warned before the rows are deleted.
@@ -391,20 +414,27 @@ impl Flusher {
         Deleted { rows, finished }
     }
 
-    fn commit(&mut self, changes: &WriteBatch) -> Result<(), Error> {
+    /// Returns whether the changes have fit on the disk. If not, none of them was made.
+    fn commit(&mut self, changes: &WriteBatch) -> Result<bool, Error> {
         if self.poisoned {
             return Err(Error::Poisoned);
         }
         if changes.ops.is_empty() {
-            return Ok(());
+            return Ok(true);
         }
         let result = self.shared.backend.commit(changes);
+        if result.as_ref().is_err_and(RolledBack::is_cause_of) {
+            return Ok(false);
+        }
         self.poisoned = result.is_err();
         self.shared.commits.fetch_add(1, Ordering::Release);
-        result
+        result.map(|()| true)
     }
 
-    fn progress(&self, deleted: Deleted) -> FlushProgress {
+    fn progress(&mut self, deleted: Deleted) -> FlushProgress {
+        if deleted.is_step() {
+            self.deletes.advance(deleted.rows);
+        }
         self.shared
             .deletes_pending
             .fetch_sub(deleted.rows, Ordering::Relaxed);
@@ -474,6 +504,12 @@ impl Flusher {
 struct Deleted {
     rows: usize,
     finished: Option<i64>,
+}
+
+impl Deleted {
+    fn is_step(self) -> bool {
+        self.rows > 0 || self.finished.is_some()
+    }
 }
 
 fn put_meta(key: &[u8], value: bytes::Bytes) -> Op {

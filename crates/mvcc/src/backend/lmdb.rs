@@ -25,6 +25,7 @@ mod prune;
 mod read_txn;
 mod receive;
 mod recover;
+mod room;
 mod row;
 mod side_files;
 mod verify;
@@ -46,8 +47,11 @@ use self::pages::Age;
 use self::progress::DefragCounters;
 use self::read_txn::LmdbReadTxn;
 use self::receive::Reception;
+use self::room::FreePages;
 use self::side_files::SideFolder;
-use super::{Backend, Incoming, Op, Prepare, ReadTxn, Room, SideFiles, Sizes, WriteBatch};
+use super::{
+    Backend, Incoming, Op, Prepare, ReadTxn, RolledBack, Room, SideFiles, Sizes, WriteBatch,
+};
 use crate::Error;
 
 pub use self::options::LmdbOptions;
@@ -67,6 +71,7 @@ pub struct Lmdb {
     /// only one.
     number: Mutex<GenerationNumber>,
     sizes: CachedSizes,
+    free_pages: Mutex<FreePages>,
     progress: DefragCounters,
     reception: Reception,
     cleaner: Arc<Cleaner>,
@@ -75,7 +80,7 @@ pub struct Lmdb {
 /// State that only commits use.
 #[derive(Debug, Default)]
 struct Writer {
-    /// Set by the first failed commit, for good.
+    /// Set by the first failed commit that was not rolled back, for good.
     poisoned: bool,
     /// The batches that were committed since the running defragmentation last took them; `None` if
     /// none is running.
@@ -168,6 +173,7 @@ impl Lmdb {
             writer: Mutex::default(),
             number: Mutex::new(number),
             sizes,
+            free_pages: Mutex::default(),
             progress: DefragCounters::default(),
             reception: Reception::default(),
             cleaner: Arc::default(),
@@ -228,6 +234,7 @@ impl Backend for Lmdb {
         let mut writer = self.writer.lock();
         let generation = self.current();
         let sizes = writer.commit(&generation, batch)?;
+        self.free_pages.lock().note(batch, self.sizes.get(), sizes);
         self.sizes.set(sizes);
         drop(writer);
         self.keep_reserve(&generation, sizes)
@@ -249,17 +256,11 @@ impl Backend for Lmdb {
     }
 
     fn room(&self, bytes: u64) -> Result<Room, Error> {
-        let Sizes {
-            allocated_bytes,
-            used_bytes,
-        } = self.sizes.get();
-        // Recently freed pages cannot be reused yet.
-        let free_bytes = allocated_bytes.saturating_sub(used_bytes) / 2;
-        if free_bytes > bytes || file_system::has_room(self.directory.volume(), bytes)? {
-            return Ok(Room::Enough);
-        }
-        let reserved = self.current().reserve(allocated_bytes, bytes);
-        Ok(reserved.map_or(Room::None, |()| Room::Last))
+        room::room(self, bytes)
+    }
+
+    fn spare_bytes(&self) -> Result<u64, Error> {
+        room::spare_bytes(self)
     }
 
     fn defragment(&self) -> Result<(), Error> {
@@ -309,7 +310,12 @@ impl Writer {
         if self.poisoned {
             return Err(Error::Poisoned);
         }
-        let result = self.write(generation, batch);
+        let result = match self.write(generation, batch) {
+            Err(error) if room::is_rolled_back(generation, &error) => {
+                return Err(Error::backend("write to a full disk", RolledBack(error)));
+            }
+            result => result,
+        };
         if result.is_err() {
             self.poisoned = true;
             generation.mark_unsynced();

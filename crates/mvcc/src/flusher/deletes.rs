@@ -22,7 +22,7 @@ pub(super) struct Deletes {
 struct Run {
     compacted: i64,
     keys: Vec<RecordKey>,
-    /// Number of `keys` that were already returned.
+    /// Number of `keys` that were already deleted.
     taken: usize,
     /// Whether this run is the last one of the compaction.
     last: bool,
@@ -56,22 +56,24 @@ impl Deletes {
         !self.runs.is_empty()
     }
 
-    /// Returns the next rows, at most `rows_max`.
-    pub(super) fn next(&mut self, rows_max: usize) -> Option<Step> {
-        let run = self.runs.front_mut()?;
+    /// Returns the next rows, at most `rows_max`. They stay the next until [`Deletes::advance`].
+    pub(super) fn peek(&self, rows_max: usize) -> Option<Step> {
+        let run = self.runs.front()?;
         let end = run.keys.len().min(run.taken + rows_max);
-        let keys = run.keys[run.taken..end].to_vec();
-        run.taken = end;
-        let ended = end == run.keys.len();
-        let step = Step {
+        Some(Step {
             compacted: run.compacted,
-            keys,
-            last: run.last && ended,
-        };
-        if ended {
+            keys: run.keys[run.taken..end].to_vec(),
+            last: run.last && end == run.keys.len(),
+        })
+    }
+
+    /// Forgets the step of so many rows, which is committed.
+    pub(super) fn advance(&mut self, rows: usize) {
+        let run = self.runs.front_mut().expect("the step came from a run");
+        run.taken += rows;
+        if run.taken == run.keys.len() {
             self.runs.pop_front();
         }
-        Some(step)
     }
 }
 
@@ -92,7 +94,8 @@ mod tests {
         deletes.add(9, vec![key(3)], true);
         deletes.add(12, vec![], true);
         let mut steps = Vec::new();
-        while let Some(step) = deletes.next(2) {
+        while let Some(step) = deletes.peek(2) {
+            deletes.advance(step.keys.len());
             steps.push((step.compacted, step.keys, step.last));
         }
         let expected = [
