@@ -1,6 +1,8 @@
 //! How much of the store the keys of a prefix take.
 
-use crate::index::SubtreeTotals;
+use std::ops::ControlFlow;
+
+use crate::index::{Direction, SubtreeTotals};
 use crate::{KeyRange, View};
 
 /// The keys of a range, and the uncompressed bytes of their rows.
@@ -34,6 +36,19 @@ impl View {
     /// Returns the usage of a range, from the index. O(log n).
     pub fn usage(&self, range: KeyRange<'_>) -> Usage {
         Usage::of(self.index.totals_of(range))
+    }
+
+    /// Visits the lengths of the existing keys of a range, from the index, until `visit` breaks.
+    #[doc(hidden)]
+    pub fn key_lengths(
+        &self,
+        range: KeyRange<'_>,
+        visit: &mut dyn FnMut(usize) -> ControlFlow<()>,
+    ) {
+        self.index
+            .walk(range, self.revision, Direction::Up, |key, _| {
+                visit(key.len())
+            });
     }
 
     /// Returns the usage of the keys that begin with `prefix`.

@@ -205,15 +205,41 @@ impl Views {
     /// # Errors
     /// Those of the backend.
     pub fn sizes_for_quota(&self, quota_bytes: Option<u64>) -> Result<Sizes, crate::Error> {
-        let is_small = quota_bytes.is_some_and(|bytes| bytes < 1 << 30);
         let plain = self.shared.current.load().index.totals().bytes;
-        let least = if is_small { plain } else { plain / 8 };
+        let least = least_counted(plain, quota_bytes);
         let sizes = self.sizes()?;
         Ok(Sizes {
             allocated_bytes: sizes.allocated_bytes.max(least),
             used_bytes: sizes.used_bytes.max(least),
         })
     }
+
+    /// Returns whether a compaction has rows that are not deleted yet.
+    #[doc(hidden)]
+    pub fn is_freeing(&self) -> bool {
+        self.compaction_finished() < self.shared.current.load().compacted
+    }
+
+    /// Returns the bytes that count for a quota and are sure to stay. How much a compaction frees
+    /// is known only at its end, so until then these are the newest rows of the keys.
+    ///
+    /// # Errors
+    /// Those of the backend.
+    #[doc(hidden)]
+    pub fn lasting_bytes(&self, quota_bytes: Option<u64>) -> Result<u64, crate::Error> {
+        // In this order, because the size falls before the compaction counts as finished.
+        if self.is_freeing() {
+            let live = self.shared.current.load().index.totals().live_bytes;
+            return Ok(least_counted(live, quota_bytes));
+        }
+        Ok(self.sizes_for_quota(quota_bytes)?.used_bytes)
+    }
+}
+
+/// Returns the least that rows of so many plain bytes count for a quota.
+fn least_counted(plain: u64, quota_bytes: Option<u64>) -> u64 {
+    let is_small = quota_bytes.is_some_and(|bytes| bytes < 1 << 30);
+    if is_small { plain } else { plain / 8 }
 }
 
 /// A caller that waits for the deletes of compactions.

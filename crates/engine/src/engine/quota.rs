@@ -1,6 +1,9 @@
 //! Quota of the store, and full disks.
 
+mod tombstones;
+
 use ferrod_mvcc::backend::Sizes;
+use ferrod_node::{MemberId, Role};
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
@@ -11,11 +14,17 @@ use futures_util::future::BoxFuture;
 use super::Engine;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 /// Free pages that LMDB needs for its next commits. They are not reported, because no
 /// defragmentation removes them, and some users compare the size of an empty database with a small
 /// quota.
 const SPARE_BYTES: u64 = 32 * 4096;
+
+/// How long a write at the quota waits for space that is being freed. It is accepted then, so the
+/// wait only keeps writers from outrunning the deletes.
+const FREEING_WAIT: Duration = Duration::from_secs(1);
+const FREEING_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 impl Engine {
     /// Sizes of the database, including rows that are not written yet.
@@ -61,8 +70,58 @@ impl Engine {
             return Ok(());
         }
         // This is rare, and the future of each put would need space for it.
-        Box::pin(self.raise_no_space(completions)).await;
+        Box::pin(self.make_room_at_quota(quota.saturating_sub(cost), completions)).await
+    }
+
+    /// The alarm stops all members, so neither the lag of this one nor its slow deletes may raise it.
+    async fn make_room_at_quota(
+        &self,
+        used_max: u64,
+        completions: &Arc<CompletionQueue>,
+    ) -> Result<(), RequestError> {
+        // The others may have compacted already.
+        self.barrier_across_leaders(None).await?;
+        if self.views.is_freeing() {
+            self.views.prefer_deletes();
+            let _awaited = self.views.await_deletes();
+            let until = self.clock.now() + FREEING_WAIT;
+            while self.views.is_freeing()
+                && self.backend_sizes()?.used_bytes >= used_max
+                && self.clock.now() < until
+            {
+                tokio::time::sleep(FREEING_CHECK_INTERVAL).await;
+            }
+        }
+        let lasting = self.views.lasting_bytes(self.limits.quota_bytes);
+        if lasting.map_err(|error| RequestError::backend(&error))? < used_max {
+            return Ok(());
+        }
+        self.raise_no_space(completions).await;
         Err(ApiError::NoSpace.into())
+    }
+
+    /// On the leader, clears the `NOSPACE` alarms of removed members. It takes an entry of its own,
+    /// because etcd keeps them when it applies the removal.
+    #[doc(hidden)]
+    pub async fn disarm_removed_members(&self, completions: &Arc<CompletionQueue>) {
+        if self.node.status().soft.role != Role::Leader {
+            return;
+        }
+        let cluster = self.cluster.load();
+        let mut alarms = cluster.alarms.list(AlarmType::Nospace as i32);
+        alarms.retain(|alarm| cluster.members.removed.contains(&alarm.member_id));
+        for alarm in alarms {
+            let member = MemberId(alarm.member_id);
+            let request = Request::Alarm(AlarmRequest {
+                action: AlarmAction::Deactivate as i32,
+                member_id: alarm.member_id,
+                alarm: alarm.alarm,
+            });
+            match self.propose_as_member(request, completions, None).await {
+                Ok(_) => tracing::info!(%member, "disarmed the NOSPACE alarm of a removed member"),
+                Err(error) => tracing::warn!(%member, %error, "failed to disarm alarm"),
+            }
+        }
     }
 
     /// Raises the alarm, if applied requests have exceeded the quota. If another caller is raising
@@ -79,8 +138,7 @@ impl Engine {
             if !self.quota_exceeded.load(Ordering::Relaxed) {
                 return;
             }
-            let is_deleting = self.views.compaction_finished() < self.views.load().compacted();
-            if !is_deleting && !self.cluster.is_raised(AlarmType::Nospace) {
+            if !self.views.is_freeing() && !self.cluster.is_raised(AlarmType::Nospace) {
                 self.raise_no_space(completions).await;
             }
             // Only now, so that a caller that is canceled leaves the work to the next one.
