@@ -19,9 +19,8 @@ pub use schedule::run;
 /// Limit of backups that are sent to clients at the same time. Each needs about 2 MiB of memory and
 /// delays deletes.
 pub const SENT_MAX: usize = 4;
-/// Limit of superseded rows whose deletion a backup may delay. Each needs about 32 bytes of memory,
-/// and its space on disk.
-const HELD_ROWS_MAX: usize = 1_000_000;
+/// A backup delays any number of deletes, until the quota or the disk needs their space.
+const HELD_ROWS_MAX: usize = usize::MAX;
 
 /// Begins a backup of what is in the database. This walks over the lengths of all rows, so it needs
 /// a thread of its own.

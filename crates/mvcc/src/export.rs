@@ -247,7 +247,7 @@ impl Export {
         if !self.shared.pauses.is_active(self.pause) {
             return Err(Error::backend(
                 "export rows",
-                "superseded rows had to be deleted before the export was through",
+                "superseded rows had to be deleted before the export was through, because space ran short or the state was replaced",
             ));
         }
         Ok(read_txn)

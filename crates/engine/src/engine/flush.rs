@@ -7,6 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use ferrod_env::Clock;
 use ferrod_gotext::GoDuration;
+use ferrod_mvcc::backend::Backend;
 use ferrod_mvcc::{Error, FlushProgress, Flusher, KeySpaceOptions, Views, Wake};
 use ferrod_node::{LogIndex, NodeHandle};
 use ferrod_recovery::RecoveryState;
@@ -30,6 +31,10 @@ const FLUSHES_PER_QUOTA: u64 = 16;
 /// rows come so fast that they would be closer together, more of them are flushed at a time.
 const FLUSHES_APART: Duration = Duration::from_millis(50);
 
+/// With less space than this on the disk, deletes do not wait for snapshots and backups. It is the
+/// reserve, what commits leave free, and a flush.
+const SHORT_BYTES: u64 = 72 << 20;
+
 /// Interval of new attempts while the disk is full.
 const FULL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -43,7 +48,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 pub struct FlushLoop {
     flusher: Flusher,
     views: Views,
-    /// Near the quota, deletes do not wait for snapshots.
+    backend: Arc<dyn Backend>,
+    /// Near the quota, deletes do not wait for snapshots and backups.
     quota_bytes: Option<u64>,
     /// The configured pause between deletes. It is never shortened.
     fixed_pause: Option<Duration>,
@@ -78,6 +84,7 @@ impl FlushLoop {
         FlushLoop {
             flusher,
             views: engine.views.clone(),
+            backend: engine.backend.clone(),
             quota_bytes: engine.limits.quota_bytes,
             fixed_pause,
             flush_bytes: flush_bytes_range(engine.limits.quota_bytes),
@@ -111,10 +118,8 @@ impl FlushLoop {
     fn step(&mut self) -> Option<Result<(), Error>> {
         let wake = self.wait();
         let began = self.clock.now();
-        let sizes = self.views.sizes_for_quota(self.quota_bytes);
-        let used = sizes.map_or(0, |sizes| sizes.used_bytes);
-        let is_near = self.quota_bytes.is_some_and(|max| used >= max / 16 * 15);
-        if is_near || self.disk_full.load(Ordering::Relaxed) {
+        let needs_space = self.views.is_freeing() && self.is_space_short();
+        if needs_space {
             self.views.prefer_deletes();
         }
         self.flusher
@@ -123,7 +128,22 @@ impl FlushLoop {
         if wake == Wake::Closed && flushed.is_ok() {
             return None;
         }
-        Some(flushed.map(|progress| self.account_for(&progress, began)))
+        Some(flushed.map(|mut progress| {
+            progress.awaited |= needs_space;
+            self.account_for(&progress, began);
+        }))
+    }
+
+    /// Whether writes are refused for lack of space, or soon will be.
+    fn is_space_short(&self) -> bool {
+        let sizes = self.views.sizes_for_quota(self.quota_bytes);
+        let used = sizes.map_or(0, |sizes| sizes.used_bytes);
+        self.quota_bytes.is_some_and(|max| used >= max / 16 * 15)
+            || self.disk_full.load(Ordering::Relaxed)
+            || self
+                .backend
+                .spare_bytes()
+                .is_ok_and(|spare| spare < SHORT_BYTES)
     }
 
     /// Waits until there is work. Between two steps of deletes, only a flush counts.
