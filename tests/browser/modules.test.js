@@ -121,11 +121,12 @@ test('differences keep what is equal', () => {
 });
 
 /** A cluster of three members with these durations in microseconds. */
-function cluster({ leader = 'a', sync = {}, replicate = {}, silent = [] } = {}) {
+function cluster({ leader = 'a', sync = {}, replicate = {}, silent = [], outages = {} } = {}) {
   const bounds = [100, 1000, 10_000, 100_000, 1_000_000];
   const slot = (micros) => [[50, micros, bounds.findIndex((bound) => micros < bound), 100]];
   const report = (id) => ({
     leader,
+    outage: outages[id],
     term: 2,
     committed: 10,
     applied: 10,
@@ -151,6 +152,8 @@ test('the verdict names what is slow', () => {
   assert.match(judged({ replicate: { c: 90_000 } }), /^warning: The link from the leader to c /);
   assert.match(judged({ silent: ['c'] }), /^warning: .*c cannot be reached/);
   assert.match(judged({ leader: null }), /^problem: There is no leader/);
+  const outages = { a: { rank: 3, reason: 'a full disk' }, b: { rank: 2, reason: 'an alarm' }, c: { rank: 2, reason: 'an alarm' } };
+  assert.equal(judged({ outages, sync: { a: 90_000 } }), 'problem: Writes are refused by b, c: an alarm.');
 });
 
 test('the continuous backup is that of the member that ships', () => {

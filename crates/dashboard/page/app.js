@@ -129,6 +129,7 @@ function navigation() {
 /** The line at the top, which a screen reader reads when the leader changes. */
 function state() {
   if (!cluster.reachable) return 'This member does not answer';
+  if (cluster.outage) return cluster.outage;
   if (!cluster.leader) return 'No leader';
   return `Leader ${cluster.name(cluster.leader)}, term ${cluster.term}`;
 }
@@ -136,7 +137,7 @@ function state() {
 function changed() {
   const line = $('.state');
   if (line.textContent !== state()) line.textContent = state();
-  line.classList.toggle('problem', !cluster.reachable || !cluster.leader);
+  line.classList.toggle('problem', !cluster.reachable || !cluster.leader || Boolean(cluster.outage));
   open.live.update();
 }
 

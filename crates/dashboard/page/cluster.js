@@ -102,6 +102,15 @@ export class Cluster {
     return reports.sort((a, b) => b.term - a.term)[0]?.leader ?? null;
   }
 
+  /** The worst cause for which members refuse writes, as a sentence; `null` if none does. */
+  get outage() {
+    const refusing = this.members.filter(({ report }) => report?.outage).sort((a, b) => a.report.outage.rank - b.report.outage.rank);
+    if (!refusing.length) return null;
+    const { reason } = refusing[0].report.outage;
+    const names = refusing.filter(({ report }) => report.outage.reason === reason).map(({ id }) => this.name(id));
+    return `Writes are refused by ${names.join(', ')}: ${reason}.`;
+  }
+
   get term() {
     return Math.max(0, ...this.members.map(({ report }) => report?.term ?? 0));
   }

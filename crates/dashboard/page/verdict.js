@@ -1,4 +1,4 @@
-// Says in a sentence what is slow, and what to do about it.
+// Says in a sentence what fails or is slow, and what to do about it.
 
 import { apply, commit, replicate, sync } from './cluster.js';
 import { count, duration } from './units.js';
@@ -24,6 +24,7 @@ export function verdict(cluster) {
   const names = (list) => list.map(({ id }) => cluster.name(id)).join(', ');
   const silent = members.filter(({ id }) => !cluster.isReachable(id));
   const away = silent.length ? ` ${names(silent)} cannot be reached.` : '';
+  if (cluster.outage) return problem(`${cluster.outage}${away}`, '');
   if (!leader) {
     return problem(
       `There is no leader, so nothing can be written.${away}`,

@@ -1,6 +1,7 @@
 //! The pages `/livez` and `/readyz`.
 
 use ferrod_metrics::Health;
+use ferrod_metrics::internal::Outage;
 use http::StatusCode;
 
 use crate::query::Query;
@@ -42,7 +43,14 @@ impl Check {
                 refuse(corrupt, "alarm activated: CORRUPT")
             }
             Check::SerializableRead => probe.read(Consistency::Serializable).await,
-            Check::LinearizableRead => probe.read(Consistency::Linearizable).await,
+            Check::LinearizableRead => {
+                probe.read(Consistency::Linearizable).await?;
+                // Clients could not read yet.
+                refuse(
+                    probe.has_outage(Outage::Starting),
+                    Outage::Starting.reason(),
+                )
+            }
             Check::NonLearner => refuse(probe.is_learner(), "not supported for learner"),
         }
     }

@@ -1,5 +1,6 @@
 //! The page `/health`.
 
+use ferrod_metrics::internal::Outage;
 use http::StatusCode;
 
 use crate::query::Query;
@@ -22,27 +23,41 @@ pub(crate) async fn answer<P: Probe>(probe: &P, query: &Query<'_>) -> (Reply, bo
     }
 }
 
-/// Returns the first problem, in the words of etcd if it has them.
+/// Returns the worst problem, in the words of etcd if it has them.
 async fn check<P: Probe>(probe: &P, query: &Query<'_>) -> Result<(), String> {
-    if let Some(reason) = probe.recovery_reason() {
-        return Err(format!("RECOVERING: {reason}"));
-    }
-    let excluded = query.all("exclude");
-    let counts = |alarm: &AlarmKind| !excluded.iter().any(|name| name == alarm.as_str());
-    if let Some(alarm) = probe.alarms().iter().find(|alarm| counts(alarm)) {
-        return Err(format!("ALARM {}", alarm.as_str()));
-    }
-    // `exclude=NOSPACE` also excludes a full disk.
-    if let Some(trouble) = probe.disk_trouble().filter(|_| counts(&AlarmKind::NoSpace)) {
-        return Err(format!("DISK: {trouble}"));
-    }
     let consistency = if query.first("serializable") == "true" {
         Consistency::Serializable
     } else {
         Consistency::Linearizable
     };
-    if consistency == Consistency::Linearizable && !probe.has_leader() {
-        return Err("RAFT NO LEADER".to_owned());
+    let (excluded, alarms) = (query.all("exclude"), probe.alarms());
+    let counts = |kind: AlarmKind| !excluded.iter().any(|name| name == kind.as_str());
+    let alarm = |kind: AlarmKind| {
+        (alarms.contains(&kind) && counts(kind)).then(|| format!("ALARM {}", kind.as_str()))
+    };
+    let problem = |outage: Outage| match outage {
+        Outage::Recovering => Some(format!("RECOVERING: {}", probe.recovery_reason()?)),
+        Outage::Corrupt => alarm(AlarmKind::Corrupt),
+        Outage::NoSpace => alarm(AlarmKind::NoSpace).or_else(|| alarm(AlarmKind::Unknown)),
+        // `exclude=NOSPACE` also excludes a full disk.
+        Outage::DiskFull | Outage::DiskStalled => {
+            let trouble = probe
+                .disk_trouble()
+                .filter(|_| counts(AlarmKind::NoSpace))?;
+            Some(format!("DISK: {trouble}"))
+        }
+        // Liveness probes ask in this way, and a restart would mend none of the rest.
+        _ if consistency == Consistency::Serializable => None,
+        Outage::NoLeader => (!probe.has_leader()).then(|| "RAFT NO LEADER".to_owned()),
+        Outage::NotCommitting | Outage::NotApplying | Outage::Starting => {
+            probe.has_outage(outage).then(|| {
+                let name = outage.cause().replace('_', " ").to_uppercase();
+                format!("{name}: {}", outage.reason())
+            })
+        }
+    };
+    if let Some(worst) = Outage::ALL.into_iter().find_map(problem) {
+        return Err(worst);
     }
     probe
         .read(consistency)

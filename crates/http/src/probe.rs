@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ferrod_metrics::Metrics;
+use ferrod_metrics::internal::Outage;
 
 /// The consistency of a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,6 +73,12 @@ pub trait Probe: Send + Sync + 'static {
 
     /// The reason why this member cannot write to its disk; `None` if it can.
     fn disk_trouble(&self) -> Option<String>;
+
+    /// Whether this member has an outage. Only those without a method of their own are asked for.
+    #[doc(hidden)]
+    fn has_outage(&self, _outage: Outage) -> bool {
+        false
+    }
 
     /// The active alarms of all members.
     fn alarms(&self) -> Vec<AlarmKind>;

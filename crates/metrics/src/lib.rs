@@ -38,6 +38,7 @@ mod lease;
 mod metrics;
 mod mvcc;
 mod network;
+mod outage;
 mod process;
 mod process_sample;
 mod proxy;
@@ -73,6 +74,12 @@ pub use scrape::ScrapeMetrics;
 pub use server::{ClientRequests, Health, ServerMetrics, Success};
 pub use snapshot::SnapshotMetrics;
 pub use watch::WatchSending;
+
+/// What only connects the crates of ferrod. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::outage::{Outage, OutageMetrics};
+}
 
 /// Compiles the example in the README.
 #[cfg(doctest)]

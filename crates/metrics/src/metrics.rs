@@ -3,6 +3,7 @@
 use memchr::memmem;
 use prometheus::{Registry, TextEncoder};
 
+use crate::outage::OutageMetrics;
 use crate::registrar::Registrar;
 use crate::{
     AlwaysZero, ArchiveMetrics, AuditMetrics, BackupMetrics, DiskMetrics, GrpcMetrics,
@@ -59,6 +60,9 @@ pub struct Metrics {
     pub scrape: ScrapeMetrics,
     /// The last hour, for the dashboard. Not a part of the text.
     pub latency: LatencyHistory,
+    /// Why writes are refused.
+    #[doc(hidden)]
+    pub outage: OutageMetrics,
     _always_zero: AlwaysZero,
 }
 
@@ -84,6 +88,7 @@ impl Metrics {
             proxy: ProxyMetrics::new(&r),
             scrape: ScrapeMetrics::new(&r),
             latency: LatencyHistory::default(),
+            outage: OutageMetrics::new(&r),
             _always_zero: AlwaysZero::new(&r),
             registry,
         }

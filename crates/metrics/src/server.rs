@@ -302,6 +302,25 @@ impl ServerMetrics {
             .inc();
     }
 
+    /// Shows exactly these alarms, with the labels of [`ServerMetrics::add_alarm`].
+    #[doc(hidden)]
+    pub fn set_alarms(&self, raised: &[[String; 2]]) {
+        for family in self.alarms.collect() {
+            for series in family.get_metric() {
+                // Labels are sorted by their names.
+                if let [kind, member] = series.get_label() {
+                    let labels = [member.value(), kind.value()];
+                    if !raised.iter().any(|alarm| *alarm == labels) {
+                        self.alarms.with_label_values(&labels).set(0);
+                    }
+                }
+            }
+        }
+        for labels in raised {
+            self.alarms.with_label_values(labels).set(1);
+        }
+    }
+
     /// Counts an alarm up, or down again: by the id of the member in hexadecimal and the kind.
     pub fn add_alarm(&self, server_id: &str, alarm_type: &str, change: i64) {
         self.alarms

@@ -1,13 +1,17 @@
 //! Provides the state of the member to the HTTP pages.
 
+mod outages;
+
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use ferrod_http::{AlarmKind, Consistency, Probe, RaftStatus};
+use ferrod_metrics::internal::Outage;
 use ferrod_metrics::{Metrics, MvccMetrics, Operation, ServerMetrics};
 use ferrod_mvcc::{KeyRange, RangeQuery};
 use ferrod_node::{MemberId, Role};
 use ferrod_proto::etcdserverpb::AlarmType;
+use ferrod_store::Alarms;
 use ferrod_tls::ServerTls;
 use ferrod_watch::HubStats;
 use parking_lot::Mutex;
@@ -15,10 +19,12 @@ use parking_lot::Mutex;
 use ferrod_engine::Engine;
 use ferrod_grpc::internal::Worker;
 use ferrod_grpc::internal::note_range;
+pub(crate) use outages::Outages;
 
 /// Provides the state of the member to the HTTP pages.
 pub(crate) struct MemberProbe {
     engine: Arc<Engine>,
+    outages: Arc<Outages>,
     workers: Vec<Weak<Worker>>,
     /// For clients and for other members.
     tls: Vec<Arc<ServerTls>>,
@@ -31,11 +37,13 @@ pub(crate) struct MemberProbe {
 impl MemberProbe {
     pub(crate) fn new(
         engine: Arc<Engine>,
+        outages: Arc<Outages>,
         workers: Vec<Weak<Worker>>,
         tls: Vec<Arc<ServerTls>>,
     ) -> MemberProbe {
         MemberProbe {
             engine,
+            outages,
             workers,
             tls,
             events_shown: AtomicU64::new(0),
@@ -123,7 +131,7 @@ impl MemberProbe {
 
 impl Probe for MemberProbe {
     fn has_leader(&self) -> bool {
-        self.engine.node.status().soft.leader.known().is_some()
+        !self.outages.has(Outage::NoLeader)
     }
 
     fn is_learner(&self) -> bool {
@@ -140,14 +148,16 @@ impl Probe for MemberProbe {
     }
 
     fn disk_trouble(&self) -> Option<String> {
-        let engine = &self.engine;
-        if engine.is_disk_full() {
+        if self.outages.has(Outage::DiskFull) {
             return Some("the disk is full, so writes are refused".to_owned());
         }
-        let since = engine.node.status().writing_since?;
-        let took = engine.clock.now().saturating_sub(since);
-        (took >= 2 * engine.election_timeout)
-            .then(|| format!("the disk has not answered for {} s", took.as_secs()))
+        let seconds = self.outages.writing_for().as_secs();
+        let is_stalled = self.outages.has(Outage::DiskStalled);
+        is_stalled.then(|| format!("the disk has not answered for {seconds} s"))
+    }
+
+    fn has_outage(&self, outage: Outage) -> bool {
+        self.outages.has(outage)
     }
 
     fn alarms(&self) -> Vec<AlarmKind> {
@@ -239,6 +249,12 @@ impl Probe for MemberProbe {
         }
 
         self.refresh_programs(server);
+        self.outages.show();
+        let alarms = engine.cluster.load().alarms.list(AlarmType::None as i32);
+        let labels = alarms
+            .iter()
+            .map(|alarm| [MemberId(alarm.member_id).to_string(), Alarms::name(alarm)]);
+        server.set_alarms(&labels.collect::<Vec<_>>());
 
         let view = engine.views.load();
         let mvcc = &metrics.mvcc;

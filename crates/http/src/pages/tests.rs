@@ -3,6 +3,7 @@ use std::io::Read;
 
 use ferrod_config::WebConfig;
 use ferrod_metrics::MetricsOptions;
+use ferrod_metrics::internal::Outage;
 use http::HeaderMap;
 use http_body_util::BodyExt;
 
@@ -20,6 +21,7 @@ struct Member {
     versions: Option<String>,
     recovery_reason: Option<String>,
     disk_trouble: Option<String>,
+    outage: Option<Outage>,
 }
 
 impl Member {
@@ -33,6 +35,7 @@ impl Member {
             versions: Some("3.7.0".to_owned()),
             recovery_reason: None,
             disk_trouble: None,
+            outage: None,
         }
     }
 }
@@ -52,6 +55,10 @@ impl Probe for Member {
 
     fn disk_trouble(&self) -> Option<String> {
         self.disk_trouble.clone()
+    }
+
+    fn has_outage(&self, outage: Outage) -> bool {
+        self.outage == Some(outage)
     }
 
     fn alarms(&self) -> Vec<AlarmKind> {
@@ -200,6 +207,28 @@ fn health_shows_the_first_problem() {
         bad("ALARM NOSPACE")
     );
     assert_eq!(get(full, "/health?exclude=CORRUPT&exclude=NOSPACE"), good);
+
+    let both = Member {
+        alarms: vec![AlarmKind::NoSpace, AlarmKind::Corrupt],
+        ..healthy.clone()
+    };
+    assert_eq!(get(both, "/health"), bad("ALARM CORRUPT"));
+
+    for (outage, name) in [
+        (Outage::NotCommitting, "NOT COMMITTING"),
+        (Outage::NotApplying, "NOT APPLYING"),
+        (Outage::Starting, "STARTING"),
+    ] {
+        let waiting = Member {
+            outage: Some(outage),
+            ..healthy.clone()
+        };
+        let reason = format!("{name}: {}", outage.reason());
+        assert_eq!(get(waiting.clone(), "/health"), bad(&reason));
+        assert_eq!(get(waiting.clone(), "/health?serializable=true"), good);
+        assert_eq!(get(waiting.clone(), "/livez").0, 200);
+        assert_eq!(get(waiting, "/readyz").0 == 503, outage == Outage::Starting);
+    }
 
     let stuck = Member {
         disk_trouble: Some("the disk is full".to_owned()),

@@ -19,6 +19,8 @@ pub(super) struct MemberReport {
     version: &'static str,
     /// The leader that this member knows.
     leader: Option<String>,
+    /// Why writes through this member fail.
+    outage: Option<OutageReport>,
     term: u64,
     committed: u64,
     applied: u64,
@@ -37,6 +39,13 @@ pub(super) struct MemberReport {
     latencies: BTreeMap<String, Vec<Vec<u64>>>,
 }
 
+#[derive(Serialize)]
+struct OutageReport {
+    /// The lowest is the worst.
+    rank: u8,
+    reason: &'static str,
+}
+
 impl MemberReport {
     /// The report of this member, with the latencies of the slots after this one.
     pub(super) fn of(engine: &Engine, after: u64) -> MemberReport {
@@ -51,6 +60,10 @@ impl MemberReport {
             name: own.map_or_else(String::new, |own| own.name.clone()),
             version: version::ETCD_VERSION,
             leader: state.soft.leader.known().map(|leader| leader.to_string()),
+            outage: metrics.outage.shown().map(|outage| OutageReport {
+                rank: outage as u8,
+                reason: outage.reason(),
+            }),
             term: state.soft.term.0,
             committed: state.committed.0,
             applied: state.applied.0,

@@ -20,7 +20,7 @@ use super::recovery::unavailable;
 use super::security::{self, PeerTls};
 use crate::error::Error;
 use crate::http_api::HttpState;
-use crate::probe::MemberProbe;
+use crate::probe::{MemberProbe, Outages};
 use crate::serve::{ConnectionServer, ListenerKind, Runtimes, accept_all};
 use ferrod_engine::Engine;
 
@@ -144,6 +144,9 @@ pub(super) struct ClientListeners<'m> {
     config: &'m Config,
     listeners: Listeners,
     pages: Arc<Pages<MemberProbe>>,
+    outages: Arc<Outages>,
+    /// Follows the outages until it is dropped.
+    _following: JoinSet<()>,
     state: Arc<HttpState>,
     runtimes: Arc<Runtimes>,
     stopping: watch::Receiver<bool>,
@@ -173,13 +176,18 @@ impl<'m> ClientListeners<'m> {
         stopping: watch::Receiver<bool>,
     ) -> ClientListeners<'m> {
         let tls = listeners.server_tls();
-        let probe = MemberProbe::new(engine.clone(), runtimes.workers(), tls);
+        let outages = Arc::new(Outages::new(engine.clone()));
+        let mut following = JoinSet::new();
+        following.spawn(outages.clone().follow().boxed());
+        let probe = MemberProbe::new(engine.clone(), outages.clone(), runtimes.workers(), tls);
         let access = Access::new(&config.web);
         let pages = Pages::new(probe, engine.metrics.clone(), access, config.web.profiles);
         ClientListeners {
             config,
             listeners,
             pages: Arc::new(pages),
+            outages,
+            _following: following,
             state,
             runtimes,
             stopping,
@@ -198,6 +206,7 @@ impl<'m> ClientListeners<'m> {
 
     /// Serves clients, unless it does already.
     pub(super) fn open_for_clients(&mut self) {
+        self.outages.note_serving();
         self.accept_clients();
         self.unannounced.drain(..).for_each(log_serving);
     }

@@ -17,6 +17,8 @@ pub(super) struct MemberRates {
     pub(super) endpoint: String,
     /// Why there are no numbers.
     pub(super) error: Option<String>,
+    /// Why writes through it fail.
+    pub(super) outage: Option<String>,
     pub(super) role: &'static str,
     pub(super) version: String,
     /// Calls, ranges and changed keys per second.
@@ -63,6 +65,16 @@ impl Sample {
     /// The sum of all series with this name.
     fn sum(&self, name: &str) -> f64 {
         self.all(name).iter().map(|(_, value)| value).sum()
+    }
+
+    /// Why writes fail. A member that has no log yet only tells that it recovers.
+    fn outage(&self) -> Option<String> {
+        let mut causes = self.all("ferrod_server_writes_refused").iter();
+        let worst = causes.find(|(_, value)| *value > 0.0);
+        let reason = worst.and_then(|(labels, _)| label(labels, "reason"));
+        let is_recovering = self.sum("ferrod_server_recovering") > 0.0;
+        let reason = reason.or(is_recovering.then_some("it recovers from its peers"));
+        reason.map(str::to_owned)
     }
 
     /// The counts of a histogram by their upper bounds, of all series together.
@@ -118,6 +130,7 @@ impl MemberRates {
         MemberRates {
             endpoint,
             error: None,
+            outage: now.outage(),
             role: match () {
                 () if is("etcd_server_is_leader") => "leader",
                 () if !is("etcd_server_has_leader") => "no leader",

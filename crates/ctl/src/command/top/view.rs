@@ -32,7 +32,7 @@ const COLUMNS: [(&str, u16); 13] = [
     ("VERSION", 8),
 ];
 
-/// Draws the members, the directories that are written most, and the callers.
+/// Draws the outages, the members, the directories that are written most, and the callers.
 pub(super) fn draw(
     members: &[MemberRates],
     hottest: &Hottest,
@@ -40,6 +40,7 @@ pub(super) fn draw(
     area: Rect,
     buffer: &mut Buffer,
 ) {
+    let area = draw_outages(members, area, buffer);
     let height = u16::try_from(members.len())
         .unwrap_or(u16::MAX)
         .saturating_add(2);
@@ -90,6 +91,23 @@ pub(super) fn draw(
         missing => Line::from(format!("No callers from {}.", missing.join(", "))).red(),
     };
     note.render(bottom, buffer);
+}
+
+/// Says which members refuse writes and why, and returns the area below.
+fn draw_outages(members: &[MemberRates], area: Rect, buffer: &mut Buffer) -> Rect {
+    let line = |member: &MemberRates| {
+        let text = format!(
+            "{} refuses writes: {}",
+            member.endpoint,
+            member.outage.as_ref()?
+        );
+        Some(Line::from(text).red().bold())
+    };
+    let lines: Vec<Line<'_>> = members.iter().filter_map(line).collect();
+    let height = Constraint::Length(u16::try_from(lines.len()).unwrap_or(u16::MAX));
+    let [above, below] = Layout::vertical([height, Constraint::Fill(1)]).areas(area);
+    Paragraph::new(lines).render(above, buffer);
+    below
 }
 
 /// Names the keys of a terminal, at the end of the last line.
