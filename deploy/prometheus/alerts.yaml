@@ -1,6 +1,49 @@
 # Alerts for Prometheus. Each one says what it means and what to do; docs/operation.md has more about the metrics.
 # `by (job)` takes all members of a job for one cluster.
 groups:
+  # With a scrape interval of up to 15 s, one of these fires before a cluster has refused all writes for a minute.
+  - name: ferrod-writes
+    interval: 5s
+    rules:
+      - alert: FerrodWritesRefused
+        # No member is left that would take a write, or writes time out at one that would while the revision stands still.
+        expr: >-
+          (count by (job) (up{job=~".*ferrod.*"} == 0 or etcd_server_has_leader{job=~".*ferrod.*"}
+          or last_over_time(ferrod_server_recovering[15m]))
+          unless count by (job) (etcd_server_has_leader == 1 unless on (job, instance)
+          (ferrod_server_writes_refused == 1 or ferrod_disk_full == 1 or etcd_server_is_learner == 1 or up == 0)))
+          or (count by (job) (etcd_server_proposals_failed_total > etcd_server_proposals_failed_total offset 20s
+          unless on (job, instance) ferrod_server_writes_refused == 1)
+          unless count by (job) (etcd_debugging_mvcc_current_revision != etcd_debugging_mvcc_current_revision offset 20s))
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} accepts no writes"
+          description: Start the members that are down. For the others, /health, ferroctl top and the dashboard name the cause.
+      - alert: FerrodAlarm
+        # etcd and older releases count alarms in this metric, so theirs may stay above 0 after a disarm.
+        expr: >-
+          max by (job, alarm_type) (etcd_debugging_server_alarms{alarm_type=~"NOSPACE|CORRUPT"}
+          and on (job, instance) ferrod_server_writes_refused) > 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} refuses writes because of a {{ $labels.alarm_type }} alarm"
+          description: An alarm stays until it is disarmed, even after its cause has ended. See docs/space.md and docs/consistency.md.
+      - alert: FerrodMemberStuck
+        expr: max without (cause, reason) (ferrod_server_writes_refused{cause=~"disk_stalled|not_committing|not_applying"}) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Writes through {{ $labels.instance }} do not complete
+          description: Its /health says whether they wait for its disk, for a commit or to be applied. If it leads, all writes may wait.
+      - alert: FerrodMemberNotServing
+        expr: ferrod_server_writes_refused{cause=~"starting|recovering"} == 1
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} serves no clients: {{ $labels.reason }}"
+          description: The other members serve if they are a majority. See docs/troubleshooting.md.
   - name: ferrod
     rules:
       - alert: FerrodMemberDown

@@ -27,6 +27,8 @@ tests:
         exp_samples:
           - labels: ALERTS{alertname="FerrodMemberDown", alertstate="firing", instance="m2", job="ferrod", severity="warning"}
             value: 1
+          - labels: ALERTS{alertname="FerrodWritesRefused", alertstate="firing", job="ferrod", severity="critical"}
+            value: 1
           - labels: ALERTS{alertname="FerrodNoLeader", alertstate="firing", instance="m1", job="ferrod", severity="critical"}
             value: 1
 

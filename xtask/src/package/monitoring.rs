@@ -16,6 +16,7 @@ pub(super) fn check(root: &Path) -> Result<()> {
     for args in [
         ["check", "rules", "alerts.yaml"],
         ["test", "rules", "tests.yaml"],
+        ["test", "rules", "outages.yaml"],
     ] {
         let mut check = Command::new(&promtool);
         shell::run(check.current_dir(&folder).args(args))?;
