@@ -26,6 +26,9 @@ mod error;
 #[cfg(feature = "files")]
 mod foreign;
 #[cfg(feature = "files")]
+#[doc(hidden)]
+pub mod internal;
+#[cfg(feature = "files")]
 pub mod level_file;
 #[cfg(feature = "files")]
 mod lock;

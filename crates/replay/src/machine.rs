@@ -5,19 +5,16 @@ use std::sync::Arc;
 use ferrod_archive::{Archive, File, LogRecord, RecordKind, RecordedState};
 use ferrod_logging::error_chain;
 use ferrod_mvcc::backend::Backend;
-use ferrod_mvcc::{EntryId, Flusher, KeySpaceOptions, Views};
+use ferrod_mvcc::{EntryId, Views};
 use ferrod_snapshot::{Header, Receiver};
-use ferrod_store::{ClusterLevel, Recipient, Store};
+use ferrod_store::ClusterLevel;
+use ferrod_store::internal::OfflineStore;
 
 use crate::error::Error;
 
 /// Limit of a row, far above what a request may have.
 const ROW_BYTES_MAX: usize = 1 << 30;
 const READ_BYTES: usize = 256 << 10;
-/// Applied rows are flushed when they take this much memory.
-const FLUSH_BYTES: usize = 32 << 20;
-/// Changes are published after so many entries, which saves copies of the index.
-const PUBLISH_ENTRIES: u64 = 4096;
 
 /// Copies a full backup into the database, beside the state that it has.
 pub(crate) fn receive(
@@ -62,10 +59,7 @@ pub(crate) enum ApplyFault {
 }
 
 pub(crate) struct Machine {
-    store: Store,
-    flusher: Flusher,
-    views: Views,
-    applied: EntryId,
+    offline: OfflineStore,
 }
 
 impl Machine {
@@ -74,85 +68,50 @@ impl Machine {
         backend
             .install(index, &mut |_| Ok(()))
             .map_err(Error::storage)?;
-        let options = KeySpaceOptions {
-            // No client waits between the steps of a compaction.
-            delete_rows_max: 100_000,
-            trim_records_max: 4096,
-            ..KeySpaceOptions::default()
-        };
-        let (mut store, flusher) = Store::open(backend.clone(), options).map_err(Error::storage)?;
-        let views = store.keyspace().views();
+        let offline = OfflineStore::open(backend.clone()).map_err(Error::storage)?;
         // Otherwise the data of a cluster that compresses might exceed its quota after a restore.
-        views.set_compression(true);
-        Ok(Machine {
-            applied: store.applied(),
-            store,
-            flusher,
-            views,
-        })
+        offline.views().set_compression(true);
+        Ok(Machine { offline })
     }
 
     pub(crate) fn state(&self) -> RecordedState {
         RecordedState {
-            revision: self.store.revision(),
-            hash: self.store.state_hash(),
+            revision: self.revision(),
+            hash: self.offline.store().state_hash(),
         }
     }
 
     pub(crate) fn revision(&self) -> i64 {
-        self.store.revision()
+        self.offline.store().revision()
     }
 
     /// The state after the last [`Machine::settle`].
     pub(crate) fn views(&self) -> &Views {
-        &self.views
+        self.offline.views()
     }
 
     /// Applies the next entry, and compares the result with that in the cluster.
     pub(crate) fn apply(&mut self, record: LogRecord) -> Result<(), ApplyFault> {
-        assert_eq!(record.index, self.applied.index + 1, "the log has a hole");
         let failed = |error: ferrod_store::Error| match error {
             ferrod_store::Error::Storage(error) => ApplyFault::Storage(Error::storage(error)),
             error => ApplyFault::Diverged(format!("cannot be applied: {}", error_chain(&error))),
         };
         let level = ClusterLevel(record.level.into());
-        level.check_supported().map_err(failed)?;
-        self.store.adopt_level(level);
-        if record.kind == RecordKind::Normal && !record.payload.is_empty() {
-            let entry = Store::decode(record.payload).map_err(failed)?;
-            self.store
-                .apply_for(entry, Recipient::Absent)
-                .map_err(failed)?;
-        }
-        self.applied = EntryId {
+        let id = EntryId {
             index: record.index,
             term: record.term,
         };
-        if let Some(recorded) = record.after {
-            compare(self.state(), recorded).map_err(ApplyFault::Diverged)?;
+        let request = (record.kind == RecordKind::Normal).then_some(record.payload);
+        self.offline.apply(id, level, request).map_err(failed)?;
+        match record.after {
+            Some(recorded) => compare(self.state(), recorded).map_err(ApplyFault::Diverged),
+            None => Ok(()),
         }
-        if self.views.unflushed_bytes() >= FLUSH_BYTES {
-            self.settle().map_err(ApplyFault::Storage)?;
-        } else if record.index.is_multiple_of(PUBLISH_ENTRIES) {
-            self.store.publish(self.applied);
-        }
-        Ok(())
     }
 
     /// Makes all applied entries visible and durable, and completes their compactions.
     pub(crate) fn settle(&mut self) -> Result<(), Error> {
-        self.store.publish(self.applied);
-        loop {
-            if self.flusher.flush().map_err(Error::storage)?.disk_full {
-                return Err(Error::Storage(
-                    "no space left on device for the database".to_owned(),
-                ));
-            }
-            while self.store.keyspace().maintain() {}
-            if self.views.compaction_finished() >= self.store.keyspace().compacted() {
-                return Ok(());
-            }
-        }
+        self.offline.settle().map_err(Error::storage)
     }
 }
 

@@ -24,6 +24,8 @@
 //! Start reading in [`Store::apply`].
 
 pub mod authorize;
+#[doc(hidden)]
+pub mod internal;
 pub mod quota;
 pub mod trial;
 pub mod validate;
@@ -39,6 +41,7 @@ mod error;
 mod level;
 mod member;
 mod names;
+mod offline;
 mod payload;
 mod read;
 mod recover;

@@ -8,13 +8,14 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use ferrod_datadir::internal::{adopted_level, apply_offline};
 use ferrod_datadir::layout;
-use ferrod_mvcc::backend::Memory;
-use ferrod_mvcc::{EntryId, KeySpaceOptions};
-use ferrod_node::{EntryKind, LogIndex, RecoveredLog, is_newcomer};
+use ferrod_mvcc::backend::{Backend as _, Memory};
+use ferrod_node::{LogIndex, RecoveredLog, is_newcomer};
 use ferrod_peer::{Origin, RestoredData};
 use ferrod_recovery::{Contents, StateFile};
-use ferrod_store::{Recipient, Store, Summary};
+use ferrod_store::internal::OfflineStore;
+use ferrod_store::{Store, Summary};
 
 use crate::error::Error;
 use crate::member::recovery::{OpenError, of_backend, of_foreign_backend, of_lost_backend};
@@ -22,7 +23,7 @@ use crate::member::recovery::{OpenError, of_backend, of_foreign_backend, of_lost
 const FILE: StateFile = StateFile::named(layout::ORIGIN);
 
 /// Limit of the rows that a replay keeps in memory. Beyond it the origin stays unknown.
-const REPLAYED_BYTES_MAX: usize = 256 << 20;
+const REPLAYED_BYTES_MAX: u64 = 256 << 20;
 
 /// Records that the log which is about to be created begins with an empty database.
 ///
@@ -83,9 +84,9 @@ pub(super) fn settle(
         (Origin::Restored(_), 0) | (Origin::Empty, _) => recorded,
         (Origin::Unknown, 0) if is_empty => Origin::Empty,
         (Origin::Unknown, 0) => Origin::Restored(identify(member_dir, store)?),
-        (Origin::Unknown, 1..) => by_replay(log, store),
+        (Origin::Unknown, 1..) => by_replay(member_dir, log, store),
         // An older release may have run since, and rebuilt the database from the log alone.
-        (Origin::Restored(_), 1..) => match by_replay(log, store) {
+        (Origin::Restored(_), 1..) => match by_replay(member_dir, log, store) {
             Origin::Empty => Origin::Empty,
             Origin::Restored(_) | Origin::Unknown => recorded,
         },
@@ -130,34 +131,29 @@ fn identify(member_dir: &Path, store: &mut Store) -> Result<Option<RestoredData>
 
 /// Applies the log to an empty store in memory. If that gives the state of this member, it began
 /// with no data.
-fn by_replay(log: &RecoveredLog, store: &Store) -> Origin {
+fn by_replay(member_dir: &Path, log: &RecoveredLog, store: &Store) -> Origin {
     let applied = LogIndex(store.applied().index);
-    match replay(log, applied).filter(|_| applied <= log.last()) {
+    match replay(member_dir, log, applied).filter(|_| applied <= log.last()) {
         Some(replayed) if replayed.has_same_data(&store.summary()) => Origin::Empty,
         Some(_) => Origin::Restored(None),
         None => Origin::Unknown,
     }
 }
 
-fn replay(log: &RecoveredLog, applied: LogIndex) -> Option<Summary> {
-    let (mut store, _flusher) =
-        Store::open(Arc::new(Memory::new()), KeySpaceOptions::default()).ok()?;
-    let entries = log
+fn replay(member_dir: &Path, log: &RecoveredLog, applied: LogIndex) -> Option<Summary> {
+    let (backend, adopted) = (Arc::new(Memory::new()), adopted_level(member_dir).ok()?);
+    let mut offline = OfflineStore::open(backend.clone()).ok()?;
+    for entry in log
         .entries()
         .iter()
-        .take_while(|entry| entry.index <= applied);
-    for entry in entries.filter(|entry| entry.kind == EntryKind::Normal) {
-        let request = Store::decode(entry.payload.clone()).ok()?;
-        store.apply_for(request, Recipient::Absent).ok()?;
-        store.publish(EntryId {
-            index: entry.index.0,
-            term: entry.term.0,
-        });
-        if store.keyspace().unflushed_bytes() > REPLAYED_BYTES_MAX {
+        .take_while(|entry| entry.index <= applied)
+    {
+        apply_offline(&mut offline, entry, adopted).ok()?;
+        if backend.sizes().ok()?.used_bytes > REPLAYED_BYTES_MAX {
             return None;
         }
     }
-    Some(store.summary())
+    Some(offline.store().summary())
 }
 
 fn failed(doing: &str, member_dir: &Path, source: io::Error) -> Error {
