@@ -59,10 +59,11 @@ impl DataDir {
         let initialized = marked || has_log(&wal)?;
         if !initialized && has_backend(&backend)? {
             return Err(Error::Unfit(format!(
-                "the log is missing: {} holds data, but {} holds no log; a member without its log must be removed from \
-                 its cluster and added again with an empty directory",
+                "the log is missing: {} holds data, but {} holds no log; check --wal-dir and its volume. If the log is \
+                 lost and the other members have a quorum, remove this member and add it again with a new directory; {}",
                 backend.display(),
-                wal.display()
+                wal.display(),
+                dirs.last_resort()
             )));
         }
         make(&member)?;

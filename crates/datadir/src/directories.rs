@@ -31,4 +31,20 @@ impl Directories {
     pub fn backend_dir(&self) -> PathBuf {
         layout::backend_dir(&self.member_dir())
     }
+
+    /// The way out that each refusal of damaged data names. It changes nothing in the directories.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn last_resort(&self) -> String {
+        let wal_dir = self
+            .wal_dir
+            .as_ref()
+            .map(|dir| format!(" --wal-dir {}", dir.display()));
+        format!(
+            "if no other member and no recent backup is left, keep the directory, save what can be read with \
+             `ferroctl snapshot save salvaged.db --salvage --data-dir {}{}`, and restore that file",
+            self.data_dir.display(),
+            wal_dir.unwrap_or_default()
+        )
+    }
 }

@@ -87,6 +87,16 @@ pub fn wal_dir(member_dir: &Path, chosen: Option<&Path>) -> PathBuf {
     chosen.map_or_else(|| member_dir.join("wal"), Path::to_owned)
 }
 
+/// The two places for the damaged version of a directory: beside it or, if it is a mount point,
+/// inside it.
+#[doc(hidden)]
+#[must_use]
+pub fn kept_at(path: &Path, number: u32) -> [PathBuf; 2] {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let beside = path.with_file_name(format!("{name}.damaged-{number}"));
+    [beside, path.join(format!("damaged-{number}"))]
+}
+
 /// The folder with etcd's snapshot files and its database.
 #[must_use]
 pub fn etcd_snap_dir(member_dir: &Path) -> PathBuf {

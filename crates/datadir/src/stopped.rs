@@ -7,8 +7,8 @@ use ferrod_mvcc::backend::{CheckDepth, Lmdb, LmdbOptions};
 
 use crate::error::Error;
 use crate::layout::{self, LOCK_FILE};
-use crate::level_file;
 use crate::lock::DirLock;
+use crate::{level_file, owner};
 
 /// Address space for the database: larger than any quota.
 const QUOTA_BYTES_MAX: u64 = 1 << 40;
@@ -30,7 +30,9 @@ pub fn meant_by(path: &Path) -> Option<PathBuf> {
     let levels = [("", 0), ("member", 1), ("member/snap/db", 3)];
     let levels = levels.into_iter().filter(|(end, _)| path.ends_with(end));
     let mut dirs = levels.filter_map(|(_, levels)| path.ancestors().nth(levels));
-    let found = dirs.find(|dir| backend_of(dir).is_dir());
+    let is_ours =
+        |dir: &&Path| backend_of(dir).is_dir() || owner::is_noted(&layout::member_dir(dir));
+    let found = dirs.find(is_ours);
     found.map(Path::to_owned)
 }
 

@@ -22,7 +22,10 @@ mod checksum;
 mod error;
 mod etcd_directory;
 mod exchange;
+mod ferrod_member;
 mod import;
+#[doc(hidden)]
+pub mod internal;
 mod restore;
 mod stopped;
 

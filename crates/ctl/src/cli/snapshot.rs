@@ -34,6 +34,9 @@ pub(crate) struct SnapshotSave {
     /// Path to the stopped member's write-ahead log directory, if it is outside the data directory
     #[arg(long, value_name = "string", default_value = "")]
     pub(crate) wal_dir: String,
+    /// With --data-dir, save all that can be read of a damaged member; the latest writes may be missing
+    #[arg(long)]
+    pub(crate) salvage: bool,
     #[arg(hide = true)]
     pub(crate) words: Vec<OsString>,
 }

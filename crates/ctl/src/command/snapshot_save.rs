@@ -37,6 +37,9 @@ pub(super) async fn save(args: SnapshotSave, session: &mut Session<'_, '_>) -> R
     if !args.wal_dir.is_empty() {
         return Err(Error::bad_arguments("--wal-dir needs --data-dir"));
     }
+    if args.salvage {
+        return Err(Error::bad_arguments("--salvage needs --data-dir"));
+    }
     let settings = session.settings(&[])?.discovered().await?;
     let [endpoint] = &settings.endpoints[..] else {
         let endpoints = settings.endpoints.join(" ");

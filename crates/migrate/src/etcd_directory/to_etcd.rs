@@ -6,23 +6,20 @@
 use std::fs::OpenOptions;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
-use std::sync::Arc;
 
-use ferrod_datadir::{
-    DataDir, Directories, finish_install, layout, level_file, starting_point, tool_backend_options,
-};
+use ferrod_datadir::{DataDir, Directories, layout};
 use ferrod_env::files::OwnerOnly as _;
-use ferrod_mvcc::KeySpaceOptions;
-use ferrod_mvcc::backend::{Backend, CheckDepth, Lmdb};
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
-use ferrod_raftlog::{Entry, EntryKind, HardState, Identity, SnapshotMeta, is_newcomer};
+use ferrod_raftlog::{Entry, EntryKind};
+use ferrod_recovery::internal::Purpose;
 use ferrod_snapshot::{Backup, V2Member, v2_store_json};
 use ferrod_store::{Cluster, ClusterLevel, MinorVersion, Store};
 
 use super::{etcd_log, in_place, snap_file};
 use crate::error::{Error, require};
 use crate::exchange::{self, ConversionProgress, ConversionStep, Exchange};
-use crate::{import, stopped};
+use crate::ferrod_member::{FerrodMember, condition};
+use crate::import;
 
 const TARGETS: [&str; 2] = ["3.6", "3.7"];
 
@@ -64,8 +61,7 @@ pub fn to_etcd(
     if is_empty(dirs)? {
         return Ok(ToEtcd::WasEmpty);
     }
-    level_file::refuse_newer(&member_dir).map_err(ferrod_datadir::Error::Version)?;
-    refuse_unsound(&member_dir)?;
+    refuse_unsound(dirs)?;
     if !ferrod_datadir::is_initialized(dirs)? {
         return Err(Error::Damaged(format!(
             "{} holds no log of ferrod; if it is elsewhere, name it with --wal-dir",
@@ -76,12 +72,12 @@ pub fn to_etcd(
     let wal_lock = claimed.wal.join(layout::LOCK_FILE);
     exchange::give(&member_dir, &dirs.data_dir.join(layout::LOCK_FILE))?;
     exchange::give(&claimed.wal, &wal_lock)?;
-    let mut member = FerrodMember::open(dirs)?;
-    let cluster = member.store.cluster();
+    let member = open(dirs)?;
+    let cluster = member.offline.store().cluster();
     check_level(cluster.level(), &cluster.load(), &member.entries)?;
     check_version(target, &cluster.load(), &member.entries)?;
     // Nothing is deleted meanwhile, so no rows are held.
-    let export = member.store.keyspace().views().export(0);
+    let export = member.offline.views().export(0);
     let backup = Backup::new(export.map_err(Error::storage)?).map_err(Error::storage)?;
     let log_bytes = member
         .entries
@@ -124,16 +120,14 @@ fn is_empty(dirs: &Directories) -> Result<bool, Error> {
 }
 
 /// etcd would serve the data of a member that has doubts about them.
-fn refuse_unsound(member_dir: &Path) -> Result<(), Error> {
-    let markers = [layout::RECOVERING, layout::REPLACING, layout::UNCONFIRMED];
-    let is_marked = markers.iter().any(|name| member_dir.join(name).exists());
-    let is_new = is_newcomer(member_dir).map_err(|error| Error::file("open", member_dir, error))?;
-    if !is_marked && !is_new {
+fn refuse_unsound(dirs: &Directories) -> Result<(), Error> {
+    if condition(&dirs.member_dir())?.may(Purpose::Convert) {
         return Ok(());
     }
     Err(Error::Unsupported(format!(
         "this member has not been found equal to the others, so its data may be incomplete or wrong: {RESTART}; or remove it from \
-         the cluster, and add an etcd with an empty directory"
+         the cluster, and add an etcd with a new directory; {}",
+        dirs.last_resort()
     )))
 }
 
@@ -209,59 +203,21 @@ fn version_in(entry: &Entry) -> Option<MinorVersion> {
     }
 }
 
-/// The opened files of a stopped member.
-struct FerrodMember {
-    identity: Identity,
-    store: Store,
-    /// The last applied entry.
-    applied: SnapshotMeta,
-    /// The entries after it.
-    entries: Vec<Entry>,
-    hard_state: HardState,
+fn open(dirs: &Directories) -> Result<FerrodMember, Error> {
+    let opened = FerrodMember::open(dirs, None);
+    // Opening may have made files, and ferrod must be able to start after a refusal.
+    let given = exchange::give(&dirs.member_dir(), &dirs.backend_dir());
+    let member = opened?;
+    given?;
+    if member.applied.conf.voters.is_empty() {
+        return Err(Error::Unsupported(format!(
+            "the member has stored no data yet: {RESTART}"
+        )));
+    }
+    Ok(member)
 }
 
 impl FerrodMember {
-    fn open(dirs: &Directories) -> Result<FerrodMember, Error> {
-        let (identity, log) = stopped::read_log(&dirs.wal_dir())?;
-        let backend_dir = dirs.backend_dir();
-        // Opening would create an empty one.
-        if !Lmdb::exists(&backend_dir).map_err(Error::storage)? {
-            return Err(ferrod_datadir::not_ours(&dirs.data_dir).into());
-        }
-        // A damaged page could end this process by a signal.
-        let opened = Lmdb::recover(&backend_dir, tool_backend_options(), CheckDepth::Everything);
-        let backend: Arc<dyn Backend> = Arc::new(opened.map_err(Error::storage)?.0);
-        let opened = finish_install(&*backend, log.snapshot())
-            .map_err(Error::storage)
-            .and_then(|()| {
-                Store::open(backend, KeySpaceOptions::default()).map_err(Error::storage)
-            });
-        // Opening may have made files, and ferrod must be able to start after a refusal.
-        exchange::give(&dirs.member_dir(), &backend_dir)?;
-        let (mut store, _flusher) = opened?;
-        let from = starting_point(&mut store).map_err(Error::storage)?;
-        if from.conf_state.voters.is_empty() {
-            return Err(Error::Unsupported(format!(
-                "the member has stored no data yet: {RESTART}"
-            )));
-        }
-        let mut log = log.into_checked(&from).map_err(|error| {
-            Error::Damaged(format!("the log does not fit the database: {error}"))
-        })?;
-        log.entries.retain(|entry| entry.index > from.applied);
-        Ok(FerrodMember {
-            identity,
-            store,
-            applied: SnapshotMeta {
-                index: from.applied,
-                term: from.applied_term,
-                conf: from.conf_state,
-            },
-            entries: log.entries,
-            hard_state: log.hard_state,
-        })
-    }
-
     /// Writes etcd's files, and closes ferrod's.
     fn write(
         self,
@@ -283,7 +239,7 @@ impl FerrodMember {
             );
             return Err(Error::Damaged(text));
         }
-        let store = v2_store(&self.store.cluster().load());
+        let store = v2_store(&self.offline.store().cluster().load());
         let (name, bytes) = snap_file::encode(&self.applied, store.into());
         write_file(&snap_dir.join(name), |file| file.write_all(&bytes))?;
         exchange::sync(&snap_dir)?;

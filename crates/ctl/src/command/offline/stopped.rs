@@ -43,7 +43,25 @@ pub(in crate::command) fn back_up(
         data_dir: ferrod_datadir::meant_by(given).ok_or_else(|| ferrod_datadir::not_ours(given))?,
         wal_dir: (!args.wal_dir.is_empty()).then(|| (&args.wal_dir).into()),
     };
-    copy(&dirs, scratch, terminal)?.back_up(write)
+    let read = if args.salvage { salvage } else { copy };
+    read(&dirs, scratch, terminal)?.back_up(write)
+}
+
+/// Copies what can be read of a damaged member, and says how far that goes.
+fn salvage(
+    dirs: &Directories,
+    scratch: &Path,
+    terminal: &mut Terminal<'_>,
+) -> Result<CopiedMember, Error> {
+    let salvaged = ferrod_migrate::internal::salvage(dirs, scratch)?;
+    for warning in &salvaged.warnings {
+        terminal.complain(format!("Warning: {warning}\n"))?;
+    }
+    terminal.complain(format!(
+        "The salvaged data reach revision {}. Clients may have seen later ones: restore with --bump-revision and --mark-compacted\n",
+        salvaged.member.report().revision
+    ))?;
+    Ok(salvaged.member)
 }
 
 /// Copies the state of the member, and says what it has found.

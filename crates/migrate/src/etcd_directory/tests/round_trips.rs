@@ -185,7 +185,7 @@ impl Etcd {
     /// The directory is ferrod's, with everything that this member had.
     fn check_ferrods(&self, dirs: &Directories) {
         let claimed = DataDir::claim(dirs, false).unwrap();
-        let (identity, log) = crate::stopped::read_log(&claimed.wal).unwrap();
+        let (identity, log) = crate::ferrod_member::read_log(dirs).unwrap();
         let found = (identity, log.hard_state(), log.entries());
         assert_eq!(found, (IDENTITY, HARD_STATE, &self.entries()[..]));
         let backend = Arc::new(Lmdb::open(&claimed.backend, tool_backend_options()).unwrap());

@@ -1,0 +1,3 @@
+//! What only connects the crates of ferrod. Any release may change it.
+
+pub use crate::stopped::{Salvaged, back_up, salvage};
