@@ -33,6 +33,7 @@ use ferrod_datadir::DataDir;
 use ferrod_env::{Disk, RealDisk};
 use ferrod_node::{DurableLog, LogIndex, Term};
 use ferrod_proto::peer::{RecoverRequest, peer_request, peer_response};
+use ferrod_recovery::internal::differs;
 use ferrod_recovery::{RecoveryMarker, ReplacementPlan};
 use ferrod_wal::Identity;
 
@@ -95,6 +96,7 @@ impl MemberOpener<'_> {
     /// [`Error`]; also for damage, if the cluster has too few other members.
     pub(super) async fn open(&self, marker: Option<RecoveryMarker>) -> Result<Opened, Error> {
         let (config, dir) = (self.config, self.dir);
+        force_new_cluster::check(config)?;
         let mut recovering = match marker {
             Some(marker) => Some(self.resume(marker).await?),
             None => None,
@@ -119,10 +121,17 @@ impl MemberOpener<'_> {
                 Err(OpenError::Damage(damage)) => damage,
             };
             attempts += 1;
-            if attempts >= ATTEMPTS_MAX || !has_peers(config, dir, damage.backend_is_readable) {
-                return Err(damage.into());
-            }
+            let may_recover = attempts < ATTEMPTS_MAX
+                && !config.cluster.force_new
+                && has_peers(config, dir, damage.backend_is_readable);
             let reason = ferrod_logging::error_chain(&Error::from(damage));
+            if !may_recover {
+                return Err(Error::Start(format!(
+                    "{reason}; the data of this member are damaged, and it cannot get them from peers: go on with an intact \
+                     member or a backup; {}",
+                    config.directories().last_resort()
+                )));
+            }
             let marker = RecoveryMarker { reason, plan: None };
             write(config, &marker)?;
             recovering = Some(self.resume(marker).await?);
@@ -132,12 +141,6 @@ impl MemberOpener<'_> {
     /// Continues the recovery after the last step that the marker records.
     async fn resume(&self, mut marker: RecoveryMarker) -> Result<RecoveringStart, Error> {
         let (config, dir) = (self.config, self.dir);
-        if config.cluster.force_new {
-            return Err(Error::Start(format!(
-                "--force-new-cluster cannot be used with a member whose data are damaged: {}",
-                marker.reason
-            )));
-        }
         tracing::error!(
             reason = marker.reason,
             "this member is recovering: its data are damaged, so it gets them from its peers"
@@ -155,6 +158,9 @@ impl MemberOpener<'_> {
         write(config, &marker)?;
         if !plan.aside {
             quarantine(dir, plan.number)?;
+            let member_dir = config.member_dir();
+            differs::clear(&member_dir)
+                .map_err(|source| system("remove", &differs::path(&member_dir), source))?;
             plan.aside = true;
             marker.plan = Some(plan);
             write(config, &marker)?;

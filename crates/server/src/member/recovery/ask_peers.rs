@@ -39,16 +39,16 @@ pub(super) async fn until_answered(
     let evidence = LocalEvidence::gather(config, dir, true);
     let identity = evidence.identity.ok_or_else(|| {
         Error::Start(format!(
-            "the identity of the log in {} is lost, so this member cannot recover: remove it from its cluster and add it \
-             again with an empty directory",
-            dir.wal.display()
+            "the identity of the log in {} is lost, so this member cannot recover: {}",
+            dir.wal.display(),
+            how_to_replace(config)
         ))
     })?;
     let _waiting = listeners.answer_as_waiting(identity)?;
     let mut logged = (String::new(), 0);
     loop {
-        refuse_etcd(listeners.dialer(), &evidence).await?;
-        let reason = match ask_round(listeners.dialer(), &evidence, identity).await {
+        refuse_etcd(config, listeners.dialer(), &evidence).await?;
+        let obstacle = match ask_round(listeners.dialer(), &evidence, identity).await {
             Ok(RecoveryPlan { floor, until }) => {
                 return Ok(ReplacementPlan {
                     cluster: identity.cluster,
@@ -59,10 +59,15 @@ pub(super) async fn until_answered(
                     aside: false,
                 });
             }
-            Err(reason) => reason,
+            Err(obstacle) => obstacle,
         };
+        let (reason, advice) = obstacle.explain(config);
         if logged.0 != reason || logged.1 >= ROUNDS_PER_LOG_LINE {
-            tracing::warn!(reason, "cannot recover yet; nothing was changed so far");
+            tracing::warn!(
+                reason,
+                advice,
+                "cannot recover yet; nothing was changed so far"
+            );
             logged = (reason, 0);
         }
         logged.1 += 1;
@@ -70,8 +75,57 @@ pub(super) async fn until_answered(
     }
 }
 
+/// Why a round of requests has led to no plan.
+enum Obstacle {
+    /// Members or a leader are missing, and may come.
+    Unanswered(String),
+    /// This member is not in the cluster any more.
+    Removed(u64),
+    /// Too many voters are damaged for the others to elect a leader. These have answered as intact.
+    NoIntactMajority(Vec<String>),
+}
+
+impl Obstacle {
+    /// The reason, and what the operator can do.
+    fn explain(self, config: &Config) -> (String, String) {
+        let last_resort = config.directories().last_resort();
+        match self {
+            Obstacle::Unanswered(reason) => (
+                reason,
+                format!(
+                    "start all other members, and remove those that are lost with `ferroctl member remove`; without a quorum, go on \
+                     with an intact member or a backup; {last_resort}"
+                ),
+            ),
+            Obstacle::Removed(id) => (
+                format!("member {id:x} is not in the cluster any more"),
+                "run `ferroctl member add`, and start this member with a new directory".to_owned(),
+            ),
+            Obstacle::NoIntactMajority(intact) => (
+                "too many voters have damaged or outdated data, so waiting cannot help".to_owned(),
+                format!(
+                    "stop all members, start {} once with --force-new-cluster, and add the others again with new directories. \
+                     Keep the old ones, which may have later writes; {last_resort}",
+                    intact.join(" or ")
+                ),
+            ),
+        }
+    }
+}
+
+fn how_to_replace(config: &Config) -> String {
+    format!(
+        "if the others have a quorum, remove it from its cluster and add it again with a new directory; {}",
+        config.directories().last_resort()
+    )
+}
+
 /// An etcd tells no term, and as a leader it never forgets what a member has acknowledged.
-async fn refuse_etcd(dialer: &PeerDialer, evidence: &LocalEvidence) -> Result<(), Error> {
+async fn refuse_etcd(
+    config: &Config,
+    dialer: &PeerDialer,
+    evidence: &LocalEvidence,
+) -> Result<(), Error> {
     let asked = evidence
         .urls
         .iter()
@@ -84,8 +138,8 @@ async fn refuse_etcd(dialer: &PeerDialer, evidence: &LocalEvidence) -> Result<()
         .find(|(_, is_etcd)| *is_etcd)
     {
         Some((url, _)) => Err(Error::Start(format!(
-            "this member is damaged, and cannot recover from its peers while one of them runs etcd ({url}): remove it from its \
-             cluster and add it again with an empty directory"
+            "this member is damaged, and cannot recover from its peers while one of them runs etcd ({url}): {}",
+            how_to_replace(config)
         ))),
         None => Ok(()),
     }
@@ -96,7 +150,7 @@ async fn ask_round(
     dialer: &PeerDialer,
     evidence: &LocalEvidence,
     identity: Identity,
-) -> Result<RecoveryPlan, String> {
+) -> Result<RecoveryPlan, Obstacle> {
     let cluster = ClusterId(identity.cluster);
     let asked = evidence
         .urls
@@ -106,10 +160,12 @@ async fn ask_round(
     let mut answers = answers.into_iter().flatten();
     let running = answers
         .find(|running| running.cluster == cluster)
-        .ok_or("no other member of the cluster answers")?;
+        .ok_or_else(|| {
+            Obstacle::Unanswered("no intact member of the cluster answers".to_owned())
+        })?;
     let local = identity.member;
     if !running.members.iter().any(|member| member.id == local) {
-        return Err(format!("member {local:x} is not in the cluster any more"));
+        return Err(Obstacle::Removed(local));
     }
     let others = running.members.iter().filter(|m| m.id != local);
     let mut answers = ask_all(dialer, cluster, others.clone(), local).await;
@@ -124,7 +180,25 @@ async fn ask_round(
     if plan.is_ok() && !waiting.is_empty() {
         tracing::info!(?waiting, "others are damaged too and wait");
     }
-    plan.map_err(|reason| reason.to_string())
+    plan.map_err(|reason| {
+        let voters = running.members.iter().filter(|member| !member.is_learner);
+        let is_damaged =
+            |member: &&Member| member.id == local || waiting.contains(&MemberId(member.id));
+        let is_hopeless = 2 * voters.clone().filter(is_damaged).count() >= voters.clone().count();
+        let intact = voters.filter(|member| {
+            answers
+                .statuses
+                .iter()
+                .any(|status| status.member.0 == member.id)
+        });
+        let intact: Vec<_> = intact
+            .map(|member| format!("member {} ({:x})", member.name, member.id))
+            .collect();
+        match is_hopeless && !intact.is_empty() {
+            true => Obstacle::NoIntactMajority(intact),
+            false => Obstacle::Unanswered(reason.to_string()),
+        }
+    })
 }
 
 /// The answers of the other members.

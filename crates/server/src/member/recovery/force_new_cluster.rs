@@ -2,30 +2,44 @@
 
 use ferrod_config::Config;
 use ferrod_node::{ConfState, DurableLog, MemberId, OpenedLog, StartingPoint};
-use ferrod_recovery::unconfirmed;
+use ferrod_recovery::internal::{MemberCondition, Permission, Purpose};
 use ferrod_replica::to_conf_change;
 use ferrod_store::{Member, MemberChange};
 
 use crate::error::Error;
 use crate::member::open::texts;
 
+/// Refuses the flag for a member whose data may not found a cluster.
+///
+/// # Errors
+/// With the way out.
+pub(super) fn check(config: &Config) -> Result<(), Error> {
+    if !config.cluster.force_new {
+        return Ok(());
+    }
+    let dir = config.member_dir();
+    let condition =
+        MemberCondition::read(&dir).map_err(|source| super::system("read", &dir, source))?;
+    let Permission::Refused(doubt) = condition.permission(Purpose::ForceNewCluster) else {
+        return Ok(());
+    };
+    Err(Error::Start(format!(
+        "--force-new-cluster cannot be used with a member {doubt} (see {}): use another member; {}",
+        dir.join(doubt.file_name()).display(),
+        config.directories().last_resort()
+    )))
+}
+
 /// Appends the removal of all other members to the log. Their ids are never used again.
 ///
 /// # Errors
-/// If the member may lack data, or the log cannot be written.
+/// If the log cannot be written.
 pub(in crate::member) fn force_new_cluster(
     config: &Config,
     log: &mut DurableLog,
     opened: &mut OpenedLog,
     from: &StartingPoint,
 ) -> Result<(), Error> {
-    let member_dir = config.member_dir();
-    if unconfirmed::is_marked(&member_dir) {
-        return Err(Error::Start(format!(
-            "--force-new-cluster cannot be used with a member that may lack data, and with them the users; if no other member and no backup is left, remove {}",
-            unconfirmed::path(&member_dir).display()
-        )));
-    }
     let local = MemberId(opened.identity.member);
     let changes = |conf: &ConfState| {
         let changes = member_changes(local, conf, || texts(&config.advertise_peer_urls));

@@ -1,9 +1,10 @@
 //! Renames the damaged log and database, so that they are kept and new ones can take their places.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use ferrod_datadir::DataDir;
+use ferrod_datadir::layout::kept_at;
 use ferrod_env::files::sync_dir;
 
 use super::system;
@@ -17,14 +18,6 @@ pub(super) fn free_number(dir: &DataDir) -> u32 {
         !kept.any(|path| path.exists())
     };
     (1..).find(is_free).unwrap_or(u32::MAX)
-}
-
-/// The two places for the damaged version of a directory: beside it or, if it is a mount point,
-/// inside it.
-fn kept_at(path: &Path, number: u32) -> [PathBuf; 2] {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let beside = path.with_file_name(format!("{name}.damaged-{number}"));
-    [beside, path.join(format!("damaged-{number}"))]
 }
 
 /// Renames the log and the database. Continues an earlier attempt that was interrupted.
