@@ -2,7 +2,7 @@
 //!
 //! etcd that is started on our directory, as after a rollback of an image, fails at our log, but
 //! only after it has made `member/snap/db`. While a recovery has put our log aside, it would even
-//! serve a new, empty cluster. So `member/snap` becomes a plain file (`level_file.rs`), at which
+//! serve a new, empty cluster. So a placeholder takes that name (`placeholder.rs`), at which
 //! etcd stops before it writes.
 
 use std::fs;
@@ -14,7 +14,7 @@ use ferrod_snapshot::EtcdDatabase;
 
 use crate::directories::Directories;
 use crate::error::Error;
-use crate::layout;
+use crate::{layout, placeholder};
 
 /// Refuses a directory with data of etcd. If it also has ours (`is_ours`), the empty database of a
 /// failed start does not count.
@@ -31,7 +31,8 @@ pub(super) fn refuse_etcds_data(dirs: &Directories, is_ours: bool) -> Result<(),
         }
         return Err(Error::Unfit(format!(
             "{dir} has data of ferrod, and etcd has since served there, too: to go on with ferrod's data and without what etcd has \
-             written, stop etcd, and move away {} and any files of etcd in {}",
+             written, stop etcd, and move away {} and any files of etcd in {}. If you have put a backup there, use \
+             `ferroctl snapshot restore` instead",
             snap.display(),
             wal.display()
         )));
@@ -68,14 +69,14 @@ pub(super) fn refuse_half_converted(dirs: &Directories) -> Result<(), Error> {
     )))
 }
 
-/// Clears away a folder `member/snap` in a directory with our data. If etcd has left files in it, it
-/// is only renamed.
+/// Clears away a folder `member/snap` in a directory with our data, unless it has the placeholder. If
+/// etcd has left files in it, it is only renamed.
 ///
 /// # Errors
 /// If the system reports an error.
 pub fn clear_snap_folder(member_dir: &Path) -> io::Result<()> {
     let snap = layout::etcd_snap_dir(member_dir);
-    if !snap.is_dir() || fs::remove_dir(&snap).is_ok() {
+    if !snap.is_dir() || placeholder::exists(member_dir) || fs::remove_dir(&snap).is_ok() {
         return Ok(());
     }
     let names = (1_u32..).map(|number| member_dir.join(format!("snap.etcd-{number}")));
@@ -95,7 +96,8 @@ fn has_served(snap: &Path, database: &Path, wal: &Path) -> bool {
         )
     };
     let has_bytes = fs::metadata(database).is_ok_and(|file| file.len() > 0);
-    (has_bytes && !is_unused(database)) || (has_files(snap) && has_etcds_log(wal))
+    (has_bytes && !placeholder::has_its_length(database) && !is_unused(database))
+        || (has_files(snap) && has_etcds_log(wal))
 }
 
 /// Whether this is a folder with anything but folders in it, such as `lost+found`.

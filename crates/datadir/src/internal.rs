@@ -1,3 +1,4 @@
 //! What only connects the crates of ferrod. Any release may change it.
 
 pub use crate::database::{adopted_level, apply_offline};
+pub use crate::placeholder::{is_placeholder, remove_placeholder, write_placeholder};

@@ -6,6 +6,7 @@
 //!   member/
 //!     db/        the generations of the database
 //!     wal/       the log, unless it has a directory of its own; with another ferrod.lock
+//!     snap/db    a placeholder for etcd's database, which start scripts look for
 //!     identity, boots, ...    small files, named by the constants below
 //! ```
 
@@ -26,8 +27,11 @@ pub const CONVERTING_LOG: &str = "converting-log";
 /// In `member`: etcd's database, as it was when a start converted the directory.
 pub const ETCD_BACKUP: &str = "etcd-backup.db";
 
-/// In `member`: the level of the cluster. etcd has a folder of this name.
+/// In `member`: etcd's folder, with a placeholder. Earlier releases have the level in a file of this name.
 pub const SNAP: &str = "snap";
+/// In `member`: the level of the cluster.
+#[doc(hidden)]
+pub const LEVEL: &str = "level";
 /// In `member`: the ids of the cluster and the member.
 pub const IDENTITY: &str = "identity";
 /// In `member`: counts the starts of the member.

@@ -1,11 +1,13 @@
-//! The file `member/snap`, which holds the level of the cluster once that is above 1.
+//! The file `member/level`, which holds the level of the cluster once that is above 1.
 //!
 //! The database has the level, too. But a program must learn that it is too old before it opens
 //! anything, so a new format of files may only be used once this file is durable.
 //!
-//! The name makes two more programs stop before they write: etcd needs a folder there, and releases
-//! of ferrod without levels take the directory for etcd's. So the file must not exist while such a
-//! release may return.
+//! Earlier releases, up to level 4, know only a file `member/snap` with the same contents. So from
+//! level 5 on, this file must have version 2, at which they stop whatever its name.
+//!
+//! With the level comes the placeholder (`placeholder.rs`), at which etcd and releases without levels
+//! stop before they write.
 
 use std::io;
 use std::path::Path;
@@ -14,10 +16,13 @@ use ferrod_mvcc::backend::Lmdb;
 use ferrod_store::ClusterLevel;
 use serde::{Deserialize, Serialize};
 
-use crate::layout;
 use crate::state_file::{Contents, StateFile};
+use crate::{layout, placeholder};
 
-const FILE: StateFile = StateFile::named(layout::SNAP);
+const FILE: StateFile = StateFile::named(layout::LEVEL);
+const FORMER_FILE: StateFile = StateFile::named(layout::SNAP);
+
+const _: () = assert!(ClusterLevel::SUPPORTED.0 <= 4, "see the module doc");
 
 #[derive(Serialize, Deserialize)]
 struct Recorded {
@@ -31,7 +36,8 @@ struct Recorded {
 /// If that is so, or the file cannot be read.
 pub fn refuse_newer(member_dir: &Path) -> io::Result<()> {
     StateFile::check_versions(member_dir)?;
-    read(member_dir)?
+    read(FILE, member_dir)?
+        .max(read(FORMER_FILE, member_dir)?)
         .check_supported()
         .map_err(io::Error::other)?;
     let backend = layout::backend_dir(member_dir);
@@ -46,31 +52,60 @@ pub fn refuse_newer(member_dir: &Path) -> io::Result<()> {
 /// # Errors
 /// If the file cannot be written.
 pub fn record(member_dir: &Path, level: ClusterLevel) -> io::Result<()> {
-    if read(member_dir)? >= level {
+    let former = read(FORMER_FILE, member_dir)?;
+    let level = level.max(former);
+    if level <= ClusterLevel::FIRST {
         return Ok(());
     }
-    FILE.write(member_dir, &Recorded { level: level.0 })
+    let written = match read(FILE, member_dir)? < level {
+        true => FILE.write(member_dir, &Recorded { level: level.0 }),
+        false => Ok(()),
+    };
+    match written.and_then(|()| placeholder::write_placeholder(member_dir)) {
+        // The former file serves until there is space.
+        Err(error) if error.kind() == io::ErrorKind::StorageFull && former == level => Ok(()),
+        written => written,
+    }
 }
 
-/// Writes the file at level 1, in a new directory that etcd must not use.
+/// Makes etcd stop at a new directory, even at level 1.
 ///
 /// # Errors
 /// If the file cannot be written.
 pub fn keep_etcd_out(member_dir: &Path) -> io::Result<()> {
-    FILE.write(
-        member_dir,
-        &Recorded {
-            level: ClusterLevel::FIRST.0,
-        },
-    )
+    placeholder::write_placeholder(member_dir)
 }
 
-fn read(member_dir: &Path) -> io::Result<ClusterLevel> {
-    if !FILE.path(member_dir).is_file() {
+fn read(file: StateFile, member_dir: &Path) -> io::Result<ClusterLevel> {
+    if !file.path(member_dir).is_file() {
         return Ok(ClusterLevel::FIRST);
     }
-    Ok(match FILE.read(member_dir)? {
+    Ok(match file.read(member_dir)? {
         Contents::Valid(Recorded { level }) => ClusterLevel(level),
         Contents::Missing | Contents::Damaged => ClusterLevel::FIRST,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    /// covers: P-14
+    #[test]
+    fn version_1_is_read_under_both_names_and_the_former_file_gives_way() {
+        for name in ["snap", "level"] {
+            let dir = tempfile::tempdir().unwrap();
+            let dir = dir.path();
+            fs::write(
+                dir.join(name),
+                format!("ferrod {name} 1 9d312abb\n{{\"level\":99}}"),
+            )
+            .unwrap();
+            assert!(refuse_newer(dir).is_err());
+            record(dir, ClusterLevel(2)).unwrap();
+            assert!(placeholder::exists(dir) && refuse_newer(dir).is_err());
+        }
+    }
 }

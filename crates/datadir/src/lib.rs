@@ -37,6 +37,8 @@ mod new_data_dir;
 #[cfg(feature = "files")]
 mod owner;
 #[cfg(feature = "files")]
+mod placeholder;
+#[cfg(feature = "files")]
 mod state_file;
 #[cfg(feature = "files")]
 mod stopped;

@@ -8,7 +8,7 @@ use ferrod_mvcc::backend::{CheckDepth, Lmdb, LmdbOptions};
 use crate::error::Error;
 use crate::layout::{self, LOCK_FILE};
 use crate::lock::DirLock;
-use crate::{level_file, owner};
+use crate::{level_file, owner, placeholder};
 
 /// Address space for the database: larger than any quota.
 const QUOTA_BYTES_MAX: u64 = 1 << 40;
@@ -23,8 +23,8 @@ pub fn tool_backend_options() -> LmdbOptions {
 }
 
 /// The data directory of ferrod that a path means: the directory itself, its folder `member`, or
-/// `member/snap/db`. Guides name the last, because etcd has its database there. If such a file
-/// exists beside ferrod's database, an etcd has left it that was started by mistake.
+/// `member/snap/db`. Guides name the last, because etcd has its database there. Beside
+/// ferrod's data, that file has none.
 pub fn meant_by(path: &Path) -> Option<PathBuf> {
     let path = std::path::absolute(path).ok()?;
     let levels = [("", 0), ("member", 1), ("member/snap/db", 3)];
@@ -109,7 +109,7 @@ impl Drop for StoppedMember {
 #[must_use]
 pub fn not_ours(path: &Path) -> Error {
     let etcds = layout::etcd_database(&layout::member_dir(path));
-    if etcds.is_file() {
+    if etcds.is_file() && !placeholder::is_placeholder(&etcds) {
         return Error::Unfit(format!(
             "{} is a database of etcd, not of ferrod",
             etcds.display()

@@ -62,3 +62,18 @@ pub(crate) fn require(path: &Path) -> Result<(), Error> {
     let found = std::fs::metadata(path).map(drop);
     found.map_err(|error| Error::file("stat", path, error))
 }
+
+/// Refuses a copy of ferrod's `member/snap/db`, which somebody takes for a backup.
+///
+/// # Errors
+/// With the ways to a real one.
+pub fn refuse_placeholder(path: &Path) -> Result<(), Error> {
+    if !ferrod_datadir::internal::is_placeholder(path) {
+        return Ok(());
+    }
+    Err(Error::Damaged(format!(
+        "{} is no backup: it is ferrod's placeholder for member/snap/db, and has no data. Restore from the whole data directory, \
+         and make backups with `ferroctl snapshot save`",
+        path.display()
+    )))
+}

@@ -93,7 +93,7 @@ pub fn migrate(dirs: &Directories, progress: CopyProgress<'_>) -> Result<Migrate
 }
 
 /// Gives the new member the level at which the entries of etcd's log have the same effect as in etcd.
-/// The file with the level also keeps out an etcd that is started by mistake.
+/// Recording the level also keeps out an etcd that is started by mistake.
 fn begin_at_etcds_level(database: &mut EtcdDatabase, member_dir: &Path) -> Result<(), Error> {
     let level = ClusterLevel::ETCD_PEERS;
     database.put(Bucket::Meta, LEVEL_KEY.into(), level.to_string().into());

@@ -18,6 +18,7 @@ use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
+use ferrod_datadir::internal::is_placeholder;
 use ferrod_datadir::layout::{self, LOCK_FILE};
 use ferrod_datadir::{DirLock, Directories};
 use ferrod_env::files::{OwnerOnly as _, keep_owner, sync_dir};
@@ -280,6 +281,9 @@ impl Places {
     fn delete_old(&self, progress: ConversionProgress<'_>) -> Result<(), Error> {
         let old = self.member.work.join(OLD);
         let database = layout::etcd_database(&old);
+        if is_placeholder(&database) {
+            remove(&database)?;
+        }
         // What a link leads to is on another volume, and stays there.
         if database.is_file() && !layout::etcd_snap_dir(&old).is_symlink() {
             rename(&database, &self.member.dir.join(layout::ETCD_BACKUP))?;

@@ -22,6 +22,7 @@ pub type CopyProgress<'p> = &'p mut dyn FnMut(u64, u64);
 /// # Errors
 /// [`Error::DatabaseInUse`], or why the file cannot be read.
 pub fn open_database(path: &Path) -> Result<EtcdDatabase, Error> {
+    crate::error::refuse_placeholder(path)?;
     EtcdDatabase::open(path).map_err(|error| match error {
         ferrod_snapshot::Error::Database(error) => Error::unreadable(path, error),
         error => Error::Damaged(format!("{}: {}", path.display(), error_chain(&error))),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::thread::ScopedJoinHandle;
 
 use ferrod_config::{InitialCluster, InitialMember};
+use ferrod_datadir::internal::write_placeholder;
 use ferrod_datadir::{Directories, NewDataDir, layout, tool_backend_options};
 use ferrod_env::RealDisk;
 use ferrod_env::files::DropBehind;
@@ -14,7 +15,7 @@ use ferrod_raftlog::{DurableLog, Identity, WalOptions, mark_newcomer};
 use ferrod_snapshot::{Imported, prepare_for_new_cluster};
 
 use crate::checksum;
-use crate::error::Error;
+use crate::error::{Error, refuse_placeholder};
 use crate::import::{self, CopyProgress};
 
 /// A restore that has begun. If it is dropped or fails, it leaves nothing behind.
@@ -78,6 +79,7 @@ impl Restore {
         cluster: &InitialCluster,
         progress: CopyProgress<'_>,
     ) -> Result<Restored, Error> {
+        refuse_placeholder(backup.as_ref())?;
         let imported = self.verify_and_copy(backup.as_ref(), progress)?;
         drop(backup);
         self.complete(imported, cluster)
@@ -116,6 +118,8 @@ impl Restore {
 
     fn complete(self, imported: Imported, cluster: &InitialCluster) -> Result<Restored, Error> {
         begin_log(cluster, &self.new)?;
+        let member = self.new.member();
+        write_placeholder(member).map_err(|error| Error::file("write", member, error))?;
         let owner_not_kept = self.new.keep_owner().err();
         self.new.finish()?;
         Ok(Restored {

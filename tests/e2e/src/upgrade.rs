@@ -22,10 +22,12 @@ async fn level(cluster: &Cluster, member: usize) -> Result<u32> {
 /// Waits until all members have this level, also in their directories.
 pub(crate) async fn wait_for_level(cluster: &Cluster, wanted: u32) -> Result<()> {
     for member in cluster.members() {
-        let file = cluster.setup(member).data_dir().join("member/snap");
+        // Earlier releases have the second name.
+        let files =
+            ["member/level", "member/snap"].map(|name| cluster.setup(member).data_dir().join(name));
         let reached = poll(PATIENCE, async || {
             let is_reached = level(cluster, member).await.ok()? == wanted;
-            (is_reached && file.is_file() == (wanted > 1)).then_some(())
+            (is_reached && files.iter().any(|file| file.is_file()) == (wanted > 1)).then_some(())
         });
         let log = || {
             format!(

@@ -28,7 +28,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("store", &["mvcc", "lease", "auth", "proto"]),
     (
         "datadir",
-        &["env", "mvcc", "raftlog", "snapshot", "store", "wal"],
+        &["bolt", "env", "mvcc", "raftlog", "snapshot", "store", "wal"],
     ),
     // Of `datadir` it uses only the names, which need none of the crates above.
     ("config", &["datadir", "gotext", "logging", "raftlog"]),

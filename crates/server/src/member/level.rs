@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use ferrod_config::Config;
 use ferrod_datadir::clear_snap_folder;
+use ferrod_datadir::internal::remove_placeholder;
 use ferrod_node::{MemberId, Role, Term};
 use ferrod_peer::PeerDirectory;
 use ferrod_recovery::level_file;
@@ -162,8 +163,26 @@ impl LevelKeeper {
         is_raised
     }
 
+    /// Whether a release without levels runs in the cluster, or is expected back.
+    fn is_held_at_first(&self) -> bool {
+        let peers = self.directory.all();
+        let offers = peers
+            .iter()
+            .filter_map(|peer| self.directory.offer_of(peer));
+        offers
+            .chain([self.directory.offered_level()])
+            .any(|offer| offer == ClusterLevel::FIRST)
+    }
+
     fn record(&mut self) -> bool {
         let level = self.engine.cluster.level();
+        if level == ClusterLevel::FIRST
+            && self.is_held_at_first()
+            && let Err(error) = remove_placeholder(&self.member_dir)
+        {
+            tracing::warn!(%error, "failed to remove member/snap, at which a rollback would stop");
+            return false;
+        }
         if self.recorded == Some(level) {
             return true;
         }

@@ -198,6 +198,7 @@ impl ConvertingOperator<'_> {
     fn is_open_to_etcd(&self, member: usize) -> bool {
         let setup = self.cluster.setup(member);
         let is_guarded = setup.data_dir().join(layout::CONVERSION_GUARD).exists();
-        !is_guarded && layout::etcd_database(&member_dir(setup)).is_file()
+        let database = layout::etcd_database(&member_dir(setup));
+        !is_guarded && database.is_file() && !ferrod_datadir::internal::is_placeholder(&database)
     }
 }

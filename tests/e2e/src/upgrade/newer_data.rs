@@ -25,7 +25,7 @@ type Change = fn(&Path) -> Result<()>;
 
 const CHANGES: [(&str, Change); 8] = [
     ("a higher level", |dir| {
-        write_state_file(dir, "snap", 1, &format!(r#"{{"level":{NEXT}}}"#))
+        write_state_file(dir, "level", 1, &format!(r#"{{"level":{NEXT}}}"#))
     }),
     ("a count of starts of version 2", |dir| {
         write_state_file(dir, "boots", 2, "{}")

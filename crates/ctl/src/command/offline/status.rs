@@ -29,6 +29,7 @@ pub(in crate::command) fn run(args: Plain, session: &mut Session<'_, '_>) -> Res
     };
     let backup = source.into_file(&std::env::temp_dir(), session.terminal)?;
     let path = backup.as_ref();
+    ferrod_migrate::internal::refuse_placeholder(path)?;
     let database =
         Database::open(path).map_err(|error| ferrod_migrate::Error::unreadable(path, error))?;
     let status = status(&database).map_err(Error::Failed)?;

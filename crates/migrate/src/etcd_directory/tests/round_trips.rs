@@ -193,7 +193,7 @@ impl Etcd {
         assert_eq!((store.applied().index, store.revision()), (APPLIED, 2));
         assert_eq!(store.conf_state().unwrap().voters.len() as u64, self.voters);
         assert_eq!(store.cluster().level(), ClusterLevel::ETCD_PEERS);
-        let level = fs::read_to_string(dirs.member_dir().join(layout::SNAP)).unwrap();
+        let level = fs::read_to_string(dirs.member_dir().join(layout::LEVEL)).unwrap();
         assert!(level.contains(r#""level": 4"#), "{level}");
         check_counts_of_starts(dirs);
     }
@@ -264,7 +264,7 @@ fn remains(folder: &Path, convert: impl FnOnce(&mut dyn FnMut(ConversionStep))) 
 fn check_remains(etcd: &Etcd, remains: &Path) {
     let dirs = etcd.dirs(remains);
     let keeps_etcd_out = dirs.data_dir.join(layout::CONVERSION_GUARD).exists()
-        || dirs.member_dir().join(layout::SNAP).is_file();
+        || ferrod_datadir::internal::is_placeholder(&layout::etcd_database(&dirs.member_dir()));
     if !keeps_etcd_out {
         etcd.check_etcds(&dirs);
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use ferrod_config::{Config, InitialMember};
 use ferrod_datadir::DataDir;
+use ferrod_datadir::internal::write_placeholder;
 use ferrod_env::{Disk, RealDisk};
 use ferrod_node::{DurableLog, Entry, EntryKind, OpenedLog, mark_newcomer};
 use ferrod_recovery::unconfirmed;
@@ -48,6 +49,8 @@ pub(super) fn open_log(
         created
             .map(drop)
             .map_err(|source| Error::system("create the log", source))?;
+        let written = write_placeholder(&config.member_dir());
+        written.map_err(|source| Error::system("write member/snap/db", source))?;
     }
     let (log, opened) = DurableLog::open_checked(disk, &dir.wal, options, None, is_known)
         .map_err(|source| of_node("read the log", source))?;

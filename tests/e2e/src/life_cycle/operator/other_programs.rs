@@ -23,9 +23,9 @@ impl Operator {
                 self.cluster.setup(member).data_dir().display()
             );
             ferroctl(vec!["migrate".to_owned(), dir]).await?;
-            let guard = self.cluster.setup(member).data_dir().join("member/snap");
+            let guard = self.cluster.setup(member).data_dir().join("member/snap/db");
             ensure!(
-                guard.is_file(),
+                ferrod_datadir::internal::is_placeholder(&guard),
                 "nothing keeps etcd out of a migrated directory"
             );
         }

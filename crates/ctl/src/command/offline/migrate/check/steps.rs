@@ -63,6 +63,9 @@ pub(super) fn of(survey: &Survey) -> Vec<String> {
              the members instead: member add --learner, start ferrod, member promote, member remove."
         ));
     }
+    steps.push(String::from(
+        "If a job copies member/snap/db, change it to `snapshot save`: under ferrod that file has no data, and a copy is no backup.",
+    ));
     if flags.contains(KEEP_3_6) {
         steps.push(format!("When you no longer need the way back to etcd 3.6, restart each member without {KEEP_3_6}."));
     }
