@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, PoisonError};
 
 use ferrod_env::RealDisk;
 use ferrod_env::files::{OwnerOnly as _, permissions};
@@ -13,6 +14,7 @@ use crate::directories::Directories;
 use crate::error::Error;
 use crate::layout::{self, LOCK_FILE};
 use crate::lock::DirLock;
+use crate::watched::WatchedDirectories;
 use crate::{foreign, owner};
 
 /// Only the user of the member may read the data.
@@ -32,6 +34,8 @@ pub struct DataDir {
     /// The log directory may be outside of the data directory, where two members could use it by
     /// mistake. So it has its own lock.
     wal_lock: Mutex<Option<DirLock>>,
+    /// This kind of mutex keeps the type unwind safe.
+    watched: std::sync::Mutex<Option<Arc<WatchedDirectories>>>,
 }
 
 impl DataDir {
@@ -75,6 +79,7 @@ impl DataDir {
             member,
             _lock: data_lock,
             wal_lock: Mutex::new(wal_lock),
+            watched: std::sync::Mutex::default(),
         })
     }
 
@@ -102,6 +107,27 @@ impl DataDir {
         *held = None;
         *held = Some(make_and_lock_wal(&self.wal)?);
         Ok(())
+    }
+
+    /// Begins to watch the files as they are now, for a log that is about to be opened.
+    ///
+    /// # Errors
+    /// If the system reports an error.
+    #[doc(hidden)]
+    pub fn watch(&self) -> Result<Arc<WatchedDirectories>, Error> {
+        let watched = WatchedDirectories::new(&self.member, &self.wal, &self.backend);
+        let watched = Arc::new(watched.map_err(|error| Error::file("open", &self.wal, error))?);
+        *self.watched.lock().unwrap_or_else(PoisonError::into_inner) = Some(watched.clone());
+        Ok(watched)
+    }
+
+    /// The latest result of [`DataDir::watch`].
+    #[doc(hidden)]
+    pub fn watched(&self) -> Option<Arc<WatchedDirectories>> {
+        self.watched
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     /// Records the member to which the directory belongs, before its log is created.
@@ -162,7 +188,7 @@ fn make(dir: &Path) -> Result<(), Error> {
 fn lock(kind: &str, dir: &Path) -> Result<DirLock, Error> {
     DirLock::exclusive(dir)?.ok_or_else(|| {
         Error::InUse(format!(
-            "another process uses the {kind} directory {} (it holds the lock on {LOCK_FILE})",
+            "another process uses the {kind} directory {} (it holds the lock on {LOCK_FILE}): stop it, or give each member its own",
             dir.display()
         ))
     })

@@ -1,4 +1,6 @@
 //! What only connects the crates of ferrod. Any release may change it.
 
 pub use crate::database::{adopted_level, apply_offline};
+pub use crate::lock::held_lock;
 pub use crate::placeholder::{is_placeholder, remove_placeholder, write_placeholder};
+pub use crate::watched::{Displacement, WatchedDirectories};

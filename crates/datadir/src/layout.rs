@@ -20,6 +20,9 @@ pub const LOST_AND_FOUND: &str = "lost+found";
 /// In the data directory: exists while a conversion exchanges files. etcd refuses to start if it finds
 /// this name, which is that of its former proxy mode.
 pub const CONVERSION_GUARD: &str = "proxy";
+/// In the data directory: begins the name of the backup that a member writes when its files are deleted.
+#[doc(hidden)]
+pub const RESCUED: &str = "rescued-";
 /// In `member`: the folder of a conversion, with the new files and the old ones.
 pub const CONVERTING: &str = "converting";
 /// In the directory of the log: the same for the log.

@@ -42,6 +42,8 @@ mod placeholder;
 mod state_file;
 #[cfg(feature = "files")]
 mod stopped;
+#[cfg(feature = "files")]
+mod watched;
 
 #[cfg(feature = "files")]
 pub use {

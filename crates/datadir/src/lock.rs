@@ -2,12 +2,13 @@
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use ferrod_env::files::OwnerOnly as _;
 
+use crate::directories::Directories;
 use crate::error::Error;
-use crate::layout::LOCK_FILE;
+use crate::layout::{self, LOCK_FILE};
 
 /// Holds the lock on a directory while it exists.
 #[derive(Debug)]
@@ -60,4 +61,18 @@ impl DirLock {
             Err(TryLockError::Error(error)) => Err(Error::file("lock", path, error)),
         }
     }
+}
+
+/// A file in these directories that another process has locked: a ferrod, an etcd, or a tool.
+#[must_use]
+pub fn held_lock(dirs: &Directories) -> Option<PathBuf> {
+    let is_held = |file: File| matches!(file.try_lock(), Err(TryLockError::WouldBlock));
+    let files = [
+        dirs.data_dir.join(LOCK_FILE),
+        dirs.wal_dir().join(LOCK_FILE),
+        layout::etcd_database(&dirs.member_dir()),
+    ];
+    files
+        .into_iter()
+        .find(|path| File::open(path).is_ok_and(is_held))
 }

@@ -173,7 +173,10 @@ fn plain(path: &Path) -> Result<PathBuf, Error> {
 /// leaves there.
 fn is_empty(dir: &Path, own: &[&PathBuf]) -> bool {
     let is_harmless = |name: &OsString| {
-        name == LOST_AND_FOUND || name == LOCK_FILE || own.contains(&&dir.join(name))
+        name == LOST_AND_FOUND
+            || name == LOCK_FILE
+            || name.to_string_lossy().starts_with(layout::RESCUED)
+            || own.contains(&&dir.join(name))
     };
     names(dir).is_ok_and(|names| names.iter().all(is_harmless))
 }

@@ -139,6 +139,17 @@ pub fn back_up<E: From<Error>>(
     pieces.try_for_each(|piece| write(&piece.map_err(Error::storage)?))
 }
 
+/// About the length that a backup of a running store has once that is flushed. Reads all rows.
+#[must_use]
+pub fn backup_bytes(views: &Views) -> u64 {
+    // A store that has flushed nothing has no export.
+    let flushed = views
+        .export(usize::MAX)
+        .ok()
+        .and_then(|export| Backup::new(export).ok());
+    flushed.map_or(0, |backup| backup.file_bytes()) + 2 * views.unflushed_bytes() as u64
+}
+
 fn folder_in(scratch: &Path) -> Result<TempDir, Error> {
     TempDir::with_prefix_in(".ferroctl-", scratch)
         .map_err(|error| Error::file("mkdir in", scratch, error))

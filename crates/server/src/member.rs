@@ -10,6 +10,7 @@ mod host;
 mod join;
 mod level;
 mod listeners;
+mod lost_files;
 mod memory;
 mod open;
 mod recovery;
@@ -34,6 +35,7 @@ pub use embedded::EmbeddedMember;
 use held_directory::HeldDirectory;
 use host::Host;
 use listeners::Listeners;
+use lost_files::LostFiles;
 use open::Opened;
 use service::RunningMember;
 pub use signals::Signal;
@@ -108,7 +110,7 @@ async fn live(
     // Until its log runs, a member has no threads, and may be dropped wherever it waits.
     let started = tokio::select! {
         biased;
-        started = start(config, join) => started?,
+        started = start(config, &host, join) => started?,
         () = host.abandoned() => return Ok(None),
     };
     let Started {
@@ -120,6 +122,7 @@ async fn live(
         first_count,
     } = started;
     let config = discovered.as_ref().unwrap_or(config);
+    let lost_files = LostFiles::new(&dir, &config.data_dir, opened.engine.views.clone());
     let held = held.insert(HeldDirectory::new(dir, &opened.engine.backend));
     release_memory();
     if config.storage.lock_memory
@@ -135,7 +138,17 @@ async fn live(
     let mut service =
         RunningMember::begin(config, &host, opened, listeners, initialized, members_count)?;
     held.is_closed = true;
-    match service.serve(&mut host, destination).await {
+    let (served, displacement) = tokio::select! {
+        served = service.serve(&mut host, destination) => (served, lost_files.find()),
+        found = lost_files.noticed() => (Err(Error::Fatal(found.to_string())), Some(found)),
+    };
+    if let Some(found) = displacement {
+        // Unlike a stop, this writes only to files that are open.
+        let _caused_by_it = service.close().await;
+        // Whoever deletes the files and stops the member wants no backup.
+        return served.map_err(|_| lost_files.conclude(&found));
+    }
+    match served {
         Ok(ended) => service.stop(ended).await.map(|()| ended),
         Err(error) => {
             // A program goes on, so the threads must end before the directory is unlocked.
@@ -161,10 +174,14 @@ struct Started {
     first_count: usize,
 }
 
-async fn start(config: &Config, join: JoinByDiscovery) -> Result<Started, Error> {
+async fn start(config: &Config, host: &Host, join: JoinByDiscovery) -> Result<Started, Error> {
     let runtimes_count = std::thread::available_parallelism().map_or(1, usize::from);
     announce::listeners(config);
     let listeners = Listeners::bind(config)?;
+    // A program can try again as it sees fit.
+    if let Host::Process = host {
+        held_directory::wait_until_free(&config.directories()).await;
+    }
     conversion::take_over(config, listeners.dialer()).await?;
     let known = ferrod_recovery::level_file::refuse_newer(&config.member_dir());
     known.map_err(|source| Error::system("open the data directory", source))?;
@@ -184,6 +201,9 @@ async fn start(config: &Config, join: JoinByDiscovery) -> Result<Started, Error>
         false => Some(join::identify(config, &listeners).await?),
     };
     let first_count = new.as_ref().map_or(0, |new| new.first.len());
+    if first_count > 0 {
+        lost_files::refuse_founding(&config.data_dir)?;
+    }
     let dir = DataDir::claim(&config.directories(), marker.is_some())?;
     let opener = recovery::MemberOpener {
         config,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ferrod_config::{Config, InitialMember};
 use ferrod_datadir::DataDir;
 use ferrod_datadir::internal::write_placeholder;
-use ferrod_env::{Disk, RealDisk};
+use ferrod_env::Disk;
 use ferrod_node::{DurableLog, Entry, EntryKind, OpenedLog, mark_newcomer};
 use ferrod_recovery::unconfirmed;
 use ferrod_store::Store;
@@ -21,7 +21,7 @@ pub(super) fn open_log(
     dir: &DataDir,
     new: Option<&NewMember>,
 ) -> Result<(DurableLog, OpenedLog), OpenError> {
-    let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+    let disk: Arc<dyn Disk> = dir.watch().map_err(Error::from)?;
     let options = log_options(config);
     if !dir.initialized {
         let new =

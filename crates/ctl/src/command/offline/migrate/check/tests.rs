@@ -68,6 +68,7 @@ fn the_steps_leave_out_ferrods_and_end_with_the_leader() {
         "m2 (2): ferrod",
         "3. On m3: stop etcd, start ferrod with the same flags and --max-cluster-version=3.6",
         "4. On m1: ",
+        "a copy is no backup",
         "`ferroctl migrate --to-etcd 3.6 --data-dir /var/lib/etcd`",
     ] {
         assert!(report.contains(expected), "{expected}\n{report}");
