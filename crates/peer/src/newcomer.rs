@@ -96,7 +96,7 @@ impl Newcomer {
 /// The error of a member that has lost its data.
 pub fn has_lived(member: MemberId) -> String {
     format!(
-        "member {member} has already been bootstrapped: its data are gone, and with them what it has promised; remove it \
-         from the cluster and add it again"
+        "member {member} has already been bootstrapped: its data are gone, and with them what it has promised; check --data-dir \
+         and its volume, or remove it from the cluster and add it again"
     )
 }

@@ -131,7 +131,8 @@ async fn join(
     let others = others(&initial);
     let running = answer_in_time(dialer, &others, initial.members.len()).await.ok_or_else(|| {
         Error::Start(
-            "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs"
+            "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs; check that \
+             the members of --initial-cluster run, and that their peer URLs can be reached"
                 .to_owned(),
         )
     })?;
@@ -140,7 +141,7 @@ async fn join(
         let urls = running.members.iter().flat_map(|member| &member.peer_urls);
         let urls: Vec<&str> = urls.map(String::as_str).collect();
         Error::Start(format!(
-            "error validating peerURLs {}: {why}",
+            "error validating peerURLs {}: {why}; start with the --initial-cluster that `ferroctl member add` prints",
             urls.join(",")
         ))
     })?;
@@ -152,7 +153,7 @@ async fn join(
     let learners = running.members.iter().filter(|m| m.is_learner).count();
     if learners > config.cluster.learners_max {
         return Err(Error::Start(
-            "membership: too many learner members in cluster".to_owned(),
+            "membership: too many learner members in cluster; give this member the --max-learners of the others".to_owned(),
         ));
     }
     check_versions(dialer, &others, config.request_timeout()).await?;
@@ -363,7 +364,7 @@ async fn check_versions(
         .all(|version| (low..=high).contains(version));
     if versions.is_empty() || !all_fit {
         return Err(Error::Start(
-            "incompatible with current running cluster".to_owned(),
+            "incompatible with current running cluster; `ferroctl migrate --check` names the versions that it needs".to_owned(),
         ));
     }
     Ok(())

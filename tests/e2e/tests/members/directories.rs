@@ -423,3 +423,42 @@ fn a_damaged_member_without_peers_names_the_salvage_and_can_be_replaced() -> Res
         cluster.check_same_data().await
     })
 }
+
+#[test]
+fn a_member_that_joins_wrongly_gets_in_by_following_each_refusal() -> Result<()> {
+    run_test(async |folder| {
+        let mut cluster = with_a_key(folder, 1).await?;
+        let joining = cluster.prepare_joining()?;
+        let member = cluster.setup(joining).clone();
+        cluster.stop(0).await?;
+        refusal(&member, "check that the members of --initial-cluster run").await?;
+        cluster.restart(0).await?;
+        refusal(&member, "`ferroctl member add`").await?;
+        ctl(
+            cluster.setup(0),
+            &[
+                "member",
+                "add",
+                member.name(),
+                "--learner",
+                "--peer-urls",
+                &member.peer_url(),
+            ],
+        )?;
+        refusal(
+            &member.clone().flag("--initial-cluster-state=new"),
+            "start it with --initial-cluster-state=existing",
+        )
+        .await?;
+        refusal(
+            &member.clone().flag("--max-learners=0"),
+            "the --max-learners of the others",
+        )
+        .await?;
+        ensure!(
+            !member_dir(&member).exists(),
+            "a script takes it for a member with data"
+        );
+        cluster.restart(joining).await
+    })
+}
