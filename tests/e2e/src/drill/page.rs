@@ -137,6 +137,7 @@ impl Drill {
             ("m2=", "etcd-1=".to_owned()),
             ("m3=", "etcd-2=".to_owned()),
             ("//10.0.0.", "//127.0.0.".to_owned()),
+            ("TOKEN=my-cluster\n", "TOKEN=etcd-cluster\n".to_owned()),
             ("OWNER=ferrod\n", "OWNER=$(id -un)\n".to_owned()),
             ("=/var/lib/ferrod\n", format!("={data_dir}\n")),
             (
