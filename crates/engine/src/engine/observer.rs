@@ -63,7 +63,11 @@ impl Observer for NodeObserver {
             return self.recovery.require_or_stop(&lost.to_string());
         }
         self.recovery.check_error(error);
-        let text = ferrod_logging::error_chain(error);
+        let mut text = ferrod_logging::error_chain(error);
+        if let Error::Contradiction(_) = error {
+            text += "; this member may have the last copy of some writes: save it with `ferroctl snapshot save FILE --data-dir DIR`, \
+                     then replace the member, or restore that file on all";
+        }
         // Without a receiver, the member is already stopping.
         let _stopping = self.fatal.send(Some(text));
     }
