@@ -7,8 +7,8 @@ use std::sync::Arc;
 use ferrod_datadir::layout;
 use ferrod_env::files::OwnerOnly as _;
 use ferrod_logging::error_chain;
-use ferrod_mvcc::EntryId;
 use ferrod_mvcc::backend::{Backend, Lmdb, LmdbOptions};
+use ferrod_mvcc::{CheckpointSpacing, EntryId};
 use ferrod_snapshot::{EtcdDatabase, ExactImportError, Imported};
 use ferrod_store::Store;
 
@@ -66,7 +66,14 @@ pub(crate) fn import_exactly(
         let installed = backend.install(applied.index, &mut |_| Ok(()));
         installed.map(drop).map_err(Error::storage)
     };
-    Ok(copy_into(member_dir, size, copy)?.1)
+    let ((), used_bytes, mut store) = copy_into(member_dir, size, copy)?;
+    // Without a checkpoint of the index, the start only reads all rows once more.
+    let _optional = store
+        .keyspace()
+        .views()
+        .checkpointer(CheckpointSpacing::default())
+        .step();
+    Ok(used_bytes)
 }
 
 /// Imports a backup of etcd into `scratch` as a conversion would, and returns the bytes that count
@@ -88,12 +95,12 @@ pub fn try_conversion(backup: &Path, scratch: &Path) -> Result<u64, Error> {
     )
 }
 
-/// Returns what `copy` does, and the used bytes of the new store.
+/// Returns what `copy` does, the used bytes of the new store, and that store.
 fn copy_into<T>(
     member_dir: &Path,
     size: u64,
     copy: impl FnOnce(&dyn Backend) -> Result<T, Error>,
-) -> Result<(T, u64), Error> {
+) -> Result<(T, u64, Store), Error> {
     let options = LmdbOptions {
         // Opening the store reads them all, and once is enough.
         verifies_received_keys: false,
@@ -106,8 +113,7 @@ fn copy_into<T>(
     let imported = copy(&*backend)?;
     let used_bytes = backend.sizes().map_err(Error::storage)?.used_bytes;
     let opened = Store::open(backend, ferrod_mvcc::KeySpaceOptions::default());
-    opened.map(drop).map_err(Error::storage)?;
-    Ok((imported, used_bytes))
+    Ok((imported, used_bytes, opened.map_err(Error::storage)?.0))
 }
 
 /// Creates the directory of a log that only its owner may read, as the server does.

@@ -36,6 +36,7 @@ struct Etcd {
     voters: u64,
     /// That of its only key, which is never granted.
     lease: i64,
+    value: Bytes,
     unapplied: Vec<Request>,
     /// Relative to the folder of the test.
     wal_dir: Option<&'static str>,
@@ -47,6 +48,7 @@ impl Default for Etcd {
             version: "3.6.0",
             voters: 3,
             lease: 0,
+            value: "value".into(),
             unapplied: vec![Request::LeaseGrant(LeaseGrantRequest { ttl: 60, id: 9 })],
             wal_dir: None,
         }
@@ -84,7 +86,7 @@ impl Etcd {
             create_revision: 2,
             mod_revision: 2,
             version: 1,
-            value: "value".into(),
+            value: self.value.clone(),
             lease: self.lease,
         };
         (key, value.encode_to_vec())
@@ -535,4 +537,16 @@ fn a_migration_of_all_members_has_the_same_level_and_keeps_the_counts_of_starts(
     let (_folder, dirs) = etcd.write();
     migrate(&dirs, &mut |_, _| {}).unwrap();
     etcd.check_ferrods(&dirs);
+}
+
+#[test]
+fn the_start_after_a_large_conversion_does_not_read_all_rows_again() {
+    let etcd = Etcd {
+        value: vec![0; 64 << 20].into(),
+        ..Etcd::default()
+    };
+    let (_folder, dirs) = etcd.converted();
+    let backend = Arc::new(Lmdb::open(&dirs.backend_dir(), tool_backend_options()).unwrap());
+    let (mut store, _flusher) = Store::open(backend, KeySpaceOptions::default()).unwrap();
+    assert!(store.keyspace().has_resumed().unwrap());
 }
