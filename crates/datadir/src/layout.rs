@@ -47,6 +47,9 @@ pub const MET: &str = "met";
 pub const ETCD_PEERS: &str = "etcd-peers";
 /// In `member`: the database of an etcd, while it is received as a snapshot.
 pub const ETCD_SNAPSHOT: &str = "etcd-snapshot.tmp";
+/// In `member`: the quota of the last start; missing while that has always been the default.
+#[doc(hidden)]
+pub const QUOTA: &str = "quota";
 /// In `member`: what the log began with.
 pub const ORIGIN: &str = "origin";
 /// In `member`: exists while the member recovers from its peers.

@@ -21,6 +21,7 @@
 mod checksum;
 mod error;
 mod etcd_directory;
+mod etcd_quota;
 mod exchange;
 mod ferrod_member;
 mod import;

@@ -71,13 +71,19 @@ impl OfflineStore {
     ///
     /// # Panics
     /// If the entry does not follow the last one.
-    pub fn apply(&mut self, id: EntryId, level: ClusterLevel, request: Option<Bytes>) -> Result<(), Error> {
+    pub fn apply(
+        &mut self,
+        id: EntryId,
+        level: ClusterLevel,
+        request: Option<Bytes>,
+    ) -> Result<(), Error> {
         assert_eq!(id.index, self.applied.index + 1, "the log has a hole");
         level.check_supported()?;
         self.store.adopt_level(level);
         if let Some(request) = request.filter(|request| !request.is_empty()) {
             self.unpublished_bytes += request.len();
-            self.store.apply_for(Store::decode(request)?, Recipient::Absent)?;
+            self.store
+                .apply_for(Store::decode(request)?, Recipient::Absent)?;
         }
         self.applied = id;
         if id.index.is_multiple_of(PUBLISH_ENTRIES) || self.unpublished_bytes >= PUBLISH_BYTES {

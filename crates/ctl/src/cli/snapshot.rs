@@ -106,6 +106,10 @@ pub(crate) struct Migrate {
     /// Convert ferrod's data directory back for this version of etcd: 3.6 or 3.7
     #[arg(long, value_name = "string")]
     pub(crate) to_etcd: Option<String>,
+    /// With --to-etcd, the storage quota that etcd will have, if it is not the one that the member
+    /// last ran with
+    #[arg(long, value_name = "int", value_parser = super::global::int64)]
+    pub(crate) quota_backend_bytes: Option<i64>,
     /// Keep etcd's format, and convert the data to the storage version of this etcd release, such
     /// as 3.6
     #[arg(long, value_name = "string", default_value = "")]

@@ -88,6 +88,7 @@ pub(crate) fn tree(program: &'static str) -> clap::Command {
                     .override_usage("migrate --data-dir <dir> --target-version <version> [options]")
                     .mut_arg("check", |flag| flag.hide(true))
                     .mut_arg("to_etcd", |flag| flag.hide(true))
+                    .mut_arg("quota_backend_bytes", |flag| flag.hide(true))
             })
             .mut_subcommand("snapshot", |group| {
                 group.mut_subcommand("save", |save| save.hide(true))

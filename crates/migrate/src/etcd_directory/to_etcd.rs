@@ -42,13 +42,26 @@ pub enum ToEtcd {
 }
 
 /// Turns the directory of a stopped member into one on which etcd of the version `target` (`3.6` or
-/// `3.7`) starts as the same member. The log stays in its directory.
+/// `3.7`) starts as the same member. The log stays in its directory. No quota is checked.
 ///
 /// # Errors
 /// [`Error`]. ferrod can still start on the directory then.
 pub fn to_etcd(
     dirs: &Directories,
     target: &str,
+    progress: ConversionProgress<'_>,
+) -> Result<ToEtcd, Error> {
+    to_etcd_within(dirs, target, Some(-1), progress)
+}
+
+/// As [`to_etcd`], for an etcd with this `--quota-backend-bytes`, or else with that of the member.
+///
+/// # Errors
+/// Also if the database would not fit into the quota.
+pub fn to_etcd_within(
+    dirs: &Directories,
+    target: &str,
+    quota: Option<i64>,
     progress: ConversionProgress<'_>,
 ) -> Result<ToEtcd, Error> {
     let target = parse(target)?;
@@ -79,6 +92,7 @@ pub fn to_etcd(
     // Nothing is deleted meanwhile, so no rows are held.
     let export = member.offline.views().export(0);
     let backup = Backup::new(export.map_err(Error::storage)?).map_err(Error::storage)?;
+    crate::etcd_quota::check(&member_dir, quota, backup.file_bytes())?;
     let log_bytes = member
         .entries
         .iter()

@@ -111,6 +111,12 @@ impl Stored {
         let peer_incarnations = PeerIncarnations::read(&config.member_dir());
         let peer_incarnations = peer_incarnations
             .map_err(|source| Error::system("read the starts of other members", source))?;
+        // A member must start on a full disk too.
+        if let Err(error) =
+            ferrod_migrate::internal::note_quota(&config.member_dir(), config.storage.quota.bytes())
+        {
+            tracing::warn!(%error, "failed to note the quota for `ferroctl migrate --to-etcd`");
+        }
         say_where_it_starts(dir, &opened, &from);
         say_what_resumes(&mut store);
         fail::fail_point!("openAfterBackend");

@@ -4,6 +4,7 @@
 mod check;
 
 use ferrod_datadir::Directories;
+use ferrod_gotext::format_size;
 use ferrod_migrate::{ConversionStep, ToEtcd, VersionChange};
 use serde_json::json;
 
@@ -32,6 +33,11 @@ pub(in crate::command) async fn run(
         let message = "--check, --to-etcd and --target-version cannot be combined";
         return Err(Error::bad_arguments(message));
     }
+    if args.quota_backend_bytes.is_some() && args.to_etcd.is_none() {
+        return Err(Error::bad_arguments(
+            "--quota-backend-bytes needs --to-etcd",
+        ));
+    }
     if args.check {
         return check::run(&args, session).await;
     }
@@ -44,7 +50,7 @@ pub(in crate::command) async fn run(
     }
     let terminal = &mut *session.terminal;
     if let Some(version) = &args.to_etcd {
-        return to_etcd(&dirs, version, terminal);
+        return to_etcd(&dirs, version, args.quota_backend_bytes, terminal);
     }
     let migrated = with_progress(terminal, |progress| {
         ferrod_migrate::migrate(&dirs, progress)
@@ -61,10 +67,17 @@ pub(in crate::command) async fn run(
     Ok(())
 }
 
-fn to_etcd(dirs: &Directories, version: &str, terminal: &mut Terminal<'_>) -> Result<(), Error> {
+fn to_etcd(
+    dirs: &Directories,
+    version: &str,
+    quota: Option<i64>,
+    terminal: &mut Terminal<'_>,
+) -> Result<(), Error> {
+    let mut database_bytes = 0;
     let outcome = with_progress(terminal, |progress| {
-        ferrod_migrate::to_etcd(dirs, version, &mut |step| {
+        ferrod_migrate::internal::to_etcd_within(dirs, version, quota, &mut |step| {
             if let ConversionStep::Copied { bytes, total } = step {
+                database_bytes = total;
                 progress(bytes, total);
             }
         })
@@ -73,7 +86,7 @@ fn to_etcd(dirs: &Directories, version: &str, terminal: &mut Terminal<'_>) -> Re
     Ok(terminal.say(match outcome {
         ToEtcd::WasEtcds => format!("{dir} is a data directory of etcd already."),
         ToEtcd::WasEmpty => format!("{dir} is empty: there is nothing to convert."),
-        _ => format!("{dir} is a data directory of etcd now. Start etcd {version} on it."),
+        _ => format!("{dir} is a data directory of etcd now. Start etcd {version} on it. Its database takes {} of the quota.", format_size(database_bytes)),
     })?)
 }
 

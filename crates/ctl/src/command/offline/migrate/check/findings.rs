@@ -159,6 +159,28 @@ impl Findings {
         }
     }
 
+    /// While an etcd is left, data that are too large for it are no reason to stay with it.
+    fn judge_way_back(&mut self, survey: &Survey, quota: Option<u64>) {
+        match (&survey.bytes_in_etcd, quota) {
+            (Some(Ok(bytes)), Some(quota)) if *bytes >= quota / 10 * 8 => {
+                let text = format!(
+                    "the data take {} in etcd, and the quota is {}: before an etcd joins or a member goes back, raise \
+                     --quota-backend-bytes on all members, or delete keys and compact",
+                    format_size(*bytes),
+                    format_size(quota)
+                );
+                match *bytes >= quota && survey.etcds().next().is_none() {
+                    true => self.problems.push(text),
+                    false => self.warnings.push(text),
+                }
+            }
+            (Some(Err(reason)), _) => self.warnings.push(format!(
+                "the size of the data in etcd is not known: {reason}"
+            )),
+            _ => {}
+        }
+    }
+
     fn judge_data(&mut self, survey: &Survey) {
         let quota = survey
             .answered()
@@ -186,6 +208,7 @@ impl Findings {
             }
             _ => {}
         }
+        self.judge_way_back(survey, quota);
         self.problems.extend(survey.lack_of_space.clone());
         for role in &survey.ambiguous_roles {
             self.warnings.push(format!(

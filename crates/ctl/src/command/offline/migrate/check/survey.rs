@@ -28,6 +28,8 @@ pub(super) struct Survey {
     /// Roles that ferrod and etcd may change in different ways.
     pub(super) ambiguous_roles: Vec<String>,
     pub(super) trial: TrialConversion,
+    /// The size of the database of a ferrod member in etcd's form, or why it is not known.
+    pub(super) bytes_in_etcd: Option<Result<u64, String>>,
     /// Why the disk of `--data-dir` is too small.
     pub(super) lack_of_space: Option<String>,
 }
@@ -90,6 +92,13 @@ impl Survey {
         let source = voters.min_by_key(|(member, _)| Some(member.listed.id) == survey.leader());
         if let Some((_, answers)) = source {
             survey.trial = try_conversion(answers, settings).await?;
+        }
+        let ferrod = survey
+            .answered()
+            .find(|(member, answers)| answers.is_ferrod && !member.listed.is_learner);
+        if let Some((_, answers)) = ferrod {
+            let bytes = backup_bytes(&answers.endpoint, settings).await;
+            survey.bytes_in_etcd = Some(bytes.map_err(|error| error.to_string()));
         }
         if let Some(dir) = data_dir {
             let lack = ferrod_migrate::check_space(dir, survey.largest_database()).err();
@@ -276,6 +285,16 @@ async fn try_conversion(
         |error| TrialConversion::Refused(chain(&error)),
         TrialConversion::Converted,
     ))
+}
+
+/// A backup is a database of etcd, and its first piece tells its length.
+async fn backup_bytes(endpoint: &str, settings: &Settings) -> Result<u64, Error> {
+    let client = settings.client_of(endpoint).await?;
+    let mut responses = client.snapshot_within(settings.timeout).await?;
+    let first = responses.next().await?.unwrap_or_default();
+    Ok(first
+        .remaining_bytes
+        .saturating_add(first.blob.len() as u64))
 }
 
 async fn save(endpoint: &str, settings: &Settings, path: &Path) -> Result<(), Error> {
