@@ -181,7 +181,8 @@ async fn stamps(mixed: &mut Mixed) -> Result<()> {
 /// Requests that only an etcd accepts.
 async fn extremes(mixed: &mut Mixed) -> Result<()> {
     // Version 3.7 decodes 10,000 messages within each other, and each level has two.
-    const DEPTH: usize = 4990;
+    // Version 3.6 has no limit, but its time grows with the square of the depth.
+    let depth = if mixed.version.is_3_6() { 500 } else { 4990 };
     let field = |number, content: Vec<u8>| {
         let mut message = Vec::new();
         prost::encoding::bytes::encode(number, &content, &mut message);
@@ -189,7 +190,7 @@ async fn extremes(mixed: &mut Mixed) -> Result<()> {
     };
     let mut deep = call("/etcdserverpb.KV/Txn", ());
     let innermost = field(2, field(2, put("deep").encode_to_vec()));
-    deep.message = (0..DEPTH).fold(innermost, |txn, _| field(2, field(4, txn)));
+    deep.message = (0..depth).fold(innermost, |txn, _| field(2, field(4, txn)));
     mixed.ask(ETCD, None, &deep).await?;
 
     let mut names = Vec::from([511, 512, 513, 514, 32 << 10].map(|bytes| vec![b'n'; bytes]));
