@@ -3,10 +3,12 @@
 //! It reads no row of a key, so it can be made between two entries. Members of different versions
 //! compare their summaries, so what goes into the checksums must never change.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
-use ferrod_auth::AuthState;
+use ferrod_auth::{AuthState, KeyAccess, Permission, UserRole};
 use ferrod_lease::Leases;
+use ferrod_proto::authpb;
 use prost::Message;
 
 use super::Store;
@@ -41,10 +43,24 @@ impl Store {
             compacted: self.keyspace.compacted(),
             keys: self.keyspace.key_count(),
             auth_revision: self.cluster.auth.revision(),
-            users: of_users(&self.cluster.auth),
+            users: of_users(&self.cluster.auth, role_row),
             leases: of_leases(&self.leases.read()),
             members: of_members(&self.cluster.members, self.level),
         }
+    }
+
+    /// [`Summary::users`] with one permission for each range, in the order of the ranges; `None` if no role has
+    /// two with the same key. etcd sorts those unstably, so their order depends on which program has granted them.
+    #[doc(hidden)]
+    pub fn unordered_users(&self) -> Option<u32> {
+        let auth = &self.cluster.auth;
+        let mut roles = auth.role_names().filter_map(|name| auth.role(name));
+        let has_equal_keys = roles.any(|role| {
+            role.permissions
+                .windows(2)
+                .any(|pair| pair[0].key == pair[1].key)
+        });
+        has_equal_keys.then(|| of_users(auth, |name, role| role_row(name, &by_range(role))))
     }
 
     /// A hash that is cheap enough for every entry: of all keys with their values, revisions and
@@ -73,7 +89,7 @@ impl Summary {
             compacted: -1,
             keys: 0,
             auth_revision: auth.revision(),
-            users: of_users(&auth),
+            users: of_users(&auth, role_row),
             leases: of_leases(&Leases::new()),
             members: of_members(&Members::default(), ClusterLevel::FIRST),
         }
@@ -123,7 +139,7 @@ impl Checksum {
 
 /// Leaves out the hashes of passwords: before etcd 3.5 each member made its own, and a migration
 /// keeps them. A lost change of a password still shows in the auth revision.
-fn of_users(auth: &AuthState) -> u32 {
+fn of_users(auth: &AuthState, row: impl Fn(&str, &UserRole) -> authpb::Role) -> u32 {
     let mut sum = Checksum::default();
     sum.add([u8::from(auth.is_enabled())]);
     for (name, user) in auth
@@ -139,9 +155,29 @@ fn of_users(auth: &AuthState) -> u32 {
         .role_names()
         .filter_map(|name| Some((name, auth.role(name)?)))
     {
-        sum.add(role_row(name, role).encode_to_vec());
+        sum.add(row(name, role).encode_to_vec());
     }
     sum.0
+}
+
+/// The same rights, with one permission for each range.
+fn by_range(role: &UserRole) -> UserRole {
+    let mut ranges = BTreeMap::new();
+    for next in &role.permissions {
+        let merged = ranges
+            .entry((&next.key, &next.range_end))
+            .or_insert_with(|| next.clone());
+        let allows = |access| merged.allows(access) || next.allows(access);
+        merged.kind = match (allows(KeyAccess::Read), allows(KeyAccess::Write)) {
+            (true, true) => Permission::READ_WRITE,
+            (true, false) => Permission::READ,
+            (false, true) => Permission::WRITE,
+            (false, false) => merged.kind.max(next.kind),
+        };
+    }
+    UserRole {
+        permissions: ranges.into_values().collect(),
+    }
 }
 
 /// Leaves out the times to live, which etcd raises to a minimum that each of its members derives
