@@ -3,6 +3,7 @@
 //! It only reads. `survey.rs` asks the members, `findings.rs` judges their answers, and `steps.rs`
 //! words the way.
 
+mod agreement;
 mod findings;
 mod steps;
 mod survey;
@@ -26,7 +27,8 @@ pub(super) async fn run(args: &Migrate, session: &mut Session<'_, '_>) -> Result
     let settings = session.settings(&[])?.discovered().await?;
     let data_dir = Some(Path::new(&args.data_dir)).filter(|_| !args.data_dir.is_empty());
     let survey = Survey::take(&settings, data_dir).await?;
-    let findings = Findings::of(&survey);
+    let mut findings = Findings::of(&survey);
+    agreement::judge(&survey, &settings, &mut findings).await;
     for line in report(&survey, &findings) {
         // Names, flags and errors come from the cluster.
         session.terminal.say(printable(line.as_bytes()))?;
