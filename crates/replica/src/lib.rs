@@ -29,6 +29,8 @@
 mod applied_log;
 mod completions;
 mod conf_changes;
+#[doc(hidden)]
+pub mod internal;
 mod lease_ends;
 mod lessor;
 mod operation;

@@ -401,7 +401,7 @@ impl Replica {
             login.token = format!("{}.{}", login.token, index.0 - 1);
         }
         if is_start {
-            self.summaries.push(index, self.parts.store.summary());
+            self.summaries.push(index, &self.parts.store);
         }
         if is_start || matches!(applied.answer, Ok(Answer::Compaction(_))) {
             self.summaries.note_digest(self.parts.store.keyspace());

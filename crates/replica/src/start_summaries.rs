@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 
 use ferrod_mvcc::KeySpace;
 use ferrod_node::LogIndex;
-use ferrod_store::Summary;
+use ferrod_store::{Store, Summary};
 use parking_lot::Mutex;
 
 /// Number of summaries that are kept. Members ask for one soon after its entry.
@@ -21,22 +21,42 @@ const KEPT_MAX: usize = 64;
 #[derive(Debug, Default)]
 pub struct StartSummaries {
     /// The latest comes last.
-    kept: Mutex<VecDeque<(LogIndex, Summary)>>,
+    kept: Mutex<VecDeque<(LogIndex, Summary, Rights)>>,
     /// Revisions with the digest of the keys; the latest comes last.
     digests: Mutex<VecDeque<(i64, u64)>>,
+}
+
+/// Users and roles, whatever the order of their permissions.
+#[derive(Debug, Clone, Copy)]
+pub struct Rights {
+    /// Equal for the same rights.
+    pub checksum: u32,
+    /// Whether a member with the same rights may have another `users` in its summary.
+    pub has_open_order: bool,
 }
 
 impl StartSummaries {
     /// The latest summary, with the index of its entry.
     pub fn latest(&self) -> Option<(LogIndex, Summary)> {
-        self.kept.lock().back().copied()
+        self.kept
+            .lock()
+            .back()
+            .map(|(index, summary, _)| (*index, *summary))
     }
 
     /// The summary after this entry, if there is one.
     pub fn at(&self, index: LogIndex) -> Option<Summary> {
         let kept = self.kept.lock();
-        let found = kept.iter().find(|(at, _)| *at == index);
-        found.map(|(_, summary)| *summary)
+        let found = kept.iter().find(|(at, ..)| *at == index);
+        found.map(|(_, summary, _)| *summary)
+    }
+
+    /// The rights that belong to that summary.
+    #[doc(hidden)]
+    pub fn rights_at(&self, index: LogIndex) -> Option<Rights> {
+        let kept = self.kept.lock();
+        let found = kept.iter().find(|(at, ..)| *at == index);
+        found.map(|(.., rights)| *rights)
     }
 
     /// The revisions that have a digest of the keys, with it, the latest first.
@@ -58,11 +78,16 @@ impl StartSummaries {
         self.digests.lock().clear();
     }
 
-    pub(crate) fn push(&self, index: LogIndex, summary: Summary) {
+    pub(crate) fn push(&self, index: LogIndex, store: &Store) {
+        let (summary, unordered) = (store.summary(), store.unordered_users());
+        let rights = Rights {
+            checksum: unordered.unwrap_or(summary.users),
+            has_open_order: unordered.is_some(),
+        };
         let mut kept = self.kept.lock();
         if kept.len() == KEPT_MAX {
             kept.pop_front();
         }
-        kept.push_back((index, summary));
+        kept.push_back((index, summary, rights));
     }
 }

@@ -1,0 +1,5 @@
+//! What only connects the crates of ferrod. Any release may change it.
+
+pub mod referee;
+
+pub use crate::start_summaries::Rights;
