@@ -76,7 +76,10 @@ impl BackupSchedule {
         // Without a version of the cluster, a backup could not say which version of etcd can read
         // it.
         let is_new = self.engine.cluster.load().version.is_none();
-        if self.engine.node.status().soft.role != Role::Leader || is_new {
+        if self.engine.node.status().soft.role != Role::Leader
+            || is_new
+            || self.engine.recovery.is_fenced()
+        {
             return Ok(interval);
         }
         if !left.is_zero() {

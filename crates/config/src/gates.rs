@@ -164,7 +164,9 @@ impl FeatureGates {
     }
 
     /// The value that was given for a gate or for its collective name.
-    fn set_value(&self, gate: Gate) -> Option<bool> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn set_value(&self, gate: Gate) -> Option<bool> {
         let collective = match gate.stage() {
             Stage::Alpha => ALL_ALPHA,
             Stage::Beta => ALL_BETA,

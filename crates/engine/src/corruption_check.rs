@@ -1,73 +1,50 @@
 //! Detects members whose state differs from the others.
 //!
-//! The hash of a state depends on the history, a revision and the latest compaction, but not on how
-//! far a member has deleted compacted rows. So if two members have different hashes for the same
-//! [`HashPoint`], their states have diverged. Only equal points are compared.
-//!
-//! The leader compares. Regularly it collects the hashes that each member computes at each
-//! compaction (`hashing.rs`), which costs little. When a member has started, or if the
-//! configuration demands it, all members hash their newest state (`comparison.rs`). They exchange
-//! hashes over the peer port (`hashes.rs`). If a majority of all members agrees (`verdict.rs`), an
-//! alarm names the others. Each of them verifies this, and recovers from its peers (`report.rs`).
-//! Without a majority, the alarm names no member.
-//!
-//! Those hashes read all rows. Large stores are compared by the digests of their key indexes instead
-//! (`digests.rs`), in the same way.
-//!
-//! Hashes cover only keys, and take long. So a starting member first compares a summary of its whole
-//! state (`summaries.rs`).
-//!
-//! While a member runs etcd, each ferrod compares by itself instead (`beside_etcd.rs`).
+//! The referee of `ferrod-replica` makes all decisions, and one task drives it (`driver.rs`). The other
+//! files fetch and give evidence: hashes and digests of the keys (`hashes.rs`, `hashing.rs`), and
+//! summaries of the whole state (`summaries.rs`).
 //!
 //! Source: etcd's corruption checks, and fault D-23.
 
-mod beside_etcd;
-mod comparison;
-mod digests;
-mod etcd_members;
+mod compat;
+mod driver;
 mod hashes;
 mod hashing;
-mod joining;
-mod report;
-mod start_wait;
+mod older_release;
+mod situation;
 mod summaries;
-mod summary_verdict;
-mod verdict;
 
-pub use beside_etcd::compare_beside_etcd;
-pub use comparison::{check_before_serving, compare, request_comparison};
-pub use hashing::{
-    start as start_hashing, start_while_needed as start_hashing_while_needed,
-    start_while_small as start_hashing_while_small,
+pub use compat::{
+    SummaryComparison, check_before_serving, compare, compare_beside_etcd, request_comparison,
+    start_hashing, start_hashing_while_small,
 };
-pub use summaries::SummaryComparison;
+pub use hashing::start as start_hashing_while_needed;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrod_recovery::Origin;
+use ferrod_replica::internal::referee::Input;
 use ferrod_replica::{CompletionQueue, StartSummaries};
 use parking_lot::Mutex;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::{Semaphore, broadcast};
 
 use crate::engine::Engine;
 
-/// Compares the members as their leader, and computes the hashes of this member.
+/// Limit of the requests of other members that wait for the driver. They repeat those that matter.
+const REQUESTS_MAX: usize = 16;
+
+/// Compares this member with the others, and answers their questions.
 pub struct CorruptionChecker {
     engine: Arc<Engine>,
-    /// Requests a comparison of all members now.
-    comparison_requested: Notify,
+    /// Takes the requests of other members to the driver.
+    requests: broadcast::Sender<Input>,
     /// Limits how many hashes of the newest state are computed at the same time, because each reads
     /// the whole store.
     hash_permits: Semaphore,
     summaries: Arc<StartSummaries>,
     /// What the log of this member began with.
     origin: Origin,
-    /// Whether a majority had the same summary as this member, at any time since its start.
-    agrees_with_majority: AtomicBool,
-    /// Whether its newest state was compared with that of an etcd, at any time since its start.
-    has_compared_with_etcd: AtomicBool,
     /// The members that may have data which this one lacks, even if they do not answer any more.
     ahead: Mutex<BTreeSet<u64>>,
     /// Receives the results of proposals; no runtime waits for them.
@@ -84,37 +61,12 @@ impl CorruptionChecker {
     ) -> CorruptionChecker {
         CorruptionChecker {
             engine,
-            comparison_requested: Notify::new(),
+            requests: broadcast::Sender::new(REQUESTS_MAX),
             hash_permits: Semaphore::new(1),
             summaries,
             origin,
-            agrees_with_majority: AtomicBool::new(false),
-            has_compared_with_etcd: AtomicBool::new(false),
             ahead: Mutex::new(ahead),
             completions: Arc::default(),
         }
-    }
-
-    /// Whether this member may have restored data that the majority lacks. A hash cannot tell that
-    /// from damage, so the member must not give up its state for one.
-    fn may_know_better(&self) -> bool {
-        self.origin != Origin::Empty && !self.agrees_with_majority.load(Ordering::Relaxed)
-    }
-}
-
-/// Identifies the state that a hash belongs to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct HashPoint {
-    pub(crate) revision: i64,
-    /// The latest compaction that the hash includes; -1 for none.
-    pub(crate) compacted: i64,
-}
-
-/// The point of the newest state.
-fn newest(engine: &Engine) -> HashPoint {
-    let view = engine.views.load();
-    HashPoint {
-        revision: view.revision(),
-        compacted: view.compacted(),
     }
 }

@@ -30,8 +30,8 @@ use ferrod_recovery::RecoveryState;
 use ferrod_replica::{
     CompletionQueue, ConfChanges, Lessor, PendingRequests, ReadIndexBatcher, count_operations,
 };
-use ferrod_requests::{PeerKind, Peers, RequestError};
-use ferrod_store::{ClusterLevel, ClusterView, SharedLeases};
+use ferrod_requests::{Peers, RequestError};
+use ferrod_store::{ClusterView, SharedLeases};
 use tokio::sync::Notify;
 
 pub use flush::{FlushLoop, flush_bytes_range};
@@ -40,6 +40,7 @@ pub use observer::NodeObserver;
 pub use programs::MemberProgram;
 pub use written_keys::WrittenKeys;
 
+use crate::engine_state::EngineState;
 use crate::request_ids::RequestIds;
 
 /// How often a waiting client looks whether a compaction has ended.
@@ -149,13 +150,8 @@ impl Engine {
         self.learner.load(Ordering::Relaxed)
     }
 
-    /// Whether all members are known to run ferrod. One that has never been seen may be an etcd.
-    pub fn has_only_ferrods(&self) -> bool {
-        let is_ferrod = |id: &u64| {
-            *id == self.member.0 || self.peers.kind(MemberId(*id)) == Some(PeerKind::Ferrod)
-        };
-        self.cluster.level() < ClusterLevel::ETCD_PEERS
-            || self.cluster.load().members.present.keys().all(is_ferrod)
+    pub(crate) fn state(&self) -> &EngineState {
+        &self.ids.state
     }
 
     /// The time in seconds since 1970, which is only used for ids.

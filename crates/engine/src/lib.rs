@@ -9,6 +9,7 @@ pub mod corruption_check;
 pub mod database;
 
 mod engine;
+mod engine_state;
 mod request_ids;
 mod revision_times;
 

@@ -4,6 +4,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use ferrod_node::MemberId;
 
+use crate::engine_state::EngineState;
+
 /// Generates request ids.
 ///
 /// Bits 63 to 48 are the low bits of the member id. Below are 40 bits of the start time in
@@ -13,6 +15,8 @@ use ferrod_node::MemberId;
 pub struct RequestIds {
     prefix: u64,
     suffix: AtomicU64,
+    /// It is kept here because each engine has its own ids, whose fields are private.
+    pub(crate) state: EngineState,
 }
 
 impl RequestIds {
@@ -22,6 +26,7 @@ impl RequestIds {
         RequestIds {
             prefix: member.0 << 48,
             suffix: AtomicU64::new((unix_millis & ((1 << 40) - 1)) << 8),
+            state: EngineState::default(),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrod_logging::error_chain;
@@ -10,7 +11,8 @@ use ferrod_raftlog::RECOVERY_VOTERS_MIN;
 use ferrod_store::ClusterView;
 use tokio::sync::watch;
 
-use crate::{RecoveryMarker, ReplacementMarker};
+use crate::internal::differs;
+use crate::{RecoveryMarker, ReplacementMarker, unconfirmed};
 
 /// Whether this member is recovering, and how it stops when it finds that it must recover.
 pub struct RecoveryState {
@@ -22,6 +24,9 @@ pub struct RecoveryState {
     is_recovering: AtomicBool,
     /// Why the member was recovering when it started.
     reason: String,
+    is_fenced: AtomicBool,
+    /// The first verdict against the member in this run.
+    verdict: OnceLock<String>,
 }
 
 impl RecoveryState {
@@ -38,6 +43,8 @@ impl RecoveryState {
             fatal,
             is_recovering: AtomicBool::new(reason.is_some()),
             reason: reason.unwrap_or_default(),
+            is_fenced: AtomicBool::new(false),
+            verdict: OnceLock::new(),
         }
     }
 
@@ -46,9 +53,13 @@ impl RecoveryState {
         self.is_recovering.load(Ordering::Acquire)
     }
 
-    /// Why this member is recovering; `None` if it is not.
+    /// Why this member answers no client: it is recovering, or its state is wrong.
     pub fn reason(&self) -> Option<&str> {
-        self.is_recovering().then_some(self.reason.as_str())
+        let verdict = || self.verdict.get().filter(|_| self.is_fenced());
+        self.is_recovering()
+            .then_some(&self.reason)
+            .or_else(verdict)
+            .map(String::as_str)
     }
 
     /// Ends the recovery: the member has caught up with everything that it may have acknowledged.
@@ -91,7 +102,7 @@ impl RecoveryState {
         if !self.require(reason) {
             self.stop(format!(
                 "this member must not continue, and cannot recover in a cluster of fewer than three voting members: {reason}; \
-                 restore its latest data, or remove it from the cluster and add it again with an empty directory"
+                 put its latest data back, or start another member once with --force-new-cluster and add this one again with a new directory"
             ));
         }
     }
@@ -101,20 +112,64 @@ impl RecoveryState {
     ///
     /// Waits for the disk.
     pub fn require_replacement(&self, reason: &str, sources: Vec<(u64, String)>) {
-        let marker = ReplacementMarker {
-            reason: reason.to_owned(),
-            sources,
-            number: None,
-            aside: false,
-        };
-        if let Err(error) = marker.write(&self.dir) {
-            // Without a marker, the next start finds the difference again.
-            let error = error_chain(&error);
-            tracing::error!(error, "failed to write the replacement marker");
-        }
+        self.store_verdict(reason, sources);
         self.stop(format!(
             "this member takes the state of another one at its next start: {reason}"
         ));
+    }
+
+    /// Whether the state of this member is wrong, so that no client and no member may get it.
+    #[doc(hidden)]
+    pub fn is_fenced(&self) -> bool {
+        self.is_fenced.load(Ordering::Acquire)
+    }
+
+    /// Fences the member for this run.
+    #[doc(hidden)]
+    pub fn fence(&self, reason: &str) {
+        self.verdict.get_or_init(|| reason.to_owned());
+        self.is_fenced.store(true, Ordering::Release);
+    }
+
+    /// Fences the member for all runs, until it is acquitted or has the database of one of the `sources`.
+    ///
+    /// Waits for the disk.
+    #[doc(hidden)]
+    pub fn store_verdict(&self, reason: &str, sources: Vec<(u64, String)>) {
+        self.fence(reason);
+        let stored = match sources.is_empty() {
+            // Earlier releases know only the second file.
+            true => differs::mark(&self.dir, reason).and(unconfirmed::mark(&self.dir)),
+            false => ReplacementMarker {
+                reason: reason.to_owned(),
+                sources,
+                number: None,
+                aside: false,
+            }
+            .write(&self.dir),
+        };
+        if let Err(error) = stored {
+            // The next start has to find the difference again.
+            let error = error_chain(&error);
+            tracing::error!(error, "failed to store that this member differs");
+        }
+    }
+
+    /// Ends the verdict against a member that was proved equal to the others.
+    ///
+    /// Waits for the disk.
+    #[doc(hidden)]
+    pub fn acquit(&self) {
+        match differs::clear(&self.dir) {
+            Ok(()) => {
+                tracing::info!("this member has the state of a majority, and is no longer fenced");
+                self.is_fenced.store(false, Ordering::Release);
+            }
+            Err(error) => self.stop(format!(
+                "remove {}: {error}",
+                differs::path(&self.dir).display()
+            )),
+        }
     }
 
     /// Requires recovery if an error reports damage.

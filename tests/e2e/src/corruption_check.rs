@@ -17,27 +17,26 @@ use ferrod_proto::etcdserverpb::{
 };
 use tonic::Code;
 
-use change_row::change_row;
+pub use change_row::change_row;
 
 const VALUES: i64 = 30;
-/// How long the change of a leader may take.
-const SOON: Duration = Duration::from_secs(4);
 const OFTEN: &str = "--compact-hash-check-time=500ms";
 
 /// Alarms that are on, each with the ID of its member.
 type Alarms = BTreeSet<(u64, AlarmType)>;
 
-/// A value changes in the store of one of three members. When it starts, the alarm names it, and it
-/// stops; its next start takes the others' state. The same again with another member that leads,
-/// which finds out about itself when history is compacted.
+/// With etcd's check of compactions enabled by name, a value changes in the store of one of three members.
+/// When it starts, the alarm names it, and it stops; its next start takes the others' state. The same again
+/// with the leader while it runs, which finds out about itself when history is compacted.
 ///
 /// # Errors
 /// If another member is named, or none, or if it does not heal.
 pub fn minority_is_named(binary: &Path) -> Result<()> {
     run_test(async |folder| {
         let program = Program::new(binary).flag(OFTEN);
+        let program = program.flag("--feature-gates=CompactHashCheck=true");
         let mut cluster = Cluster::start(program, folder, 3).await?;
-        let revision = fill(&cluster).await?;
+        fill(&cluster).await?;
         let follower = cluster.follower().await?;
         let other = cluster.other_than(follower);
         let id = cluster.id(follower).await?;
@@ -45,13 +44,10 @@ pub fn minority_is_named(binary: &Path) -> Result<()> {
         is_named_and_heals(&mut cluster, follower, id, other).await?;
 
         let id = cluster.id(other).await?;
-        change_a_value(&mut cluster, other).await?;
-        // If it does not lead in time, it is found as the first was.
-        let lead = async || cluster.move_leader(other).await.ok();
-        let _in_time = tokio::time::timeout(SOON, poll(SOON, lead)).await;
-        // The compaction keeps the value, so the hash of the compaction shows it, unless there is
-        // already an alarm.
-        let _refused = compact(&cluster, follower, revision).await;
+        cluster.move_leader(other).await?;
+        change_values_while_running(&cluster, other).await?;
+        let revision = cluster.put(other, "last", "true").await?;
+        compact(&cluster, other, revision).await?;
         is_named_and_heals(&mut cluster, other, id, follower).await
     })
 }
@@ -110,11 +106,7 @@ pub fn found_while_running(binary: &Path) -> Result<()> {
         let program = Program::new(binary).flag("--corrupt-check-time=200ms");
         let mut cluster = Cluster::start(program, folder, 3).await?;
         let follower = cluster.follower().await?;
-        let client = cluster.client(follower).await?;
-        put_marked(&client).await?;
-        // A backup begins with a flush of the database.
-        drop(client.maintenance().snapshot(SnapshotRequest {}).await?);
-        change_marked_unnoticed(&data_file(cluster.setup(follower))?)?;
+        change_values_while_running(&cluster, follower).await?;
         let id = cluster.id(follower).await?;
         let alarms = wait_for_alarms(&cluster, cluster.other_than(follower)).await?;
         ensure!(
@@ -216,6 +208,14 @@ async fn change_a_value(cluster: &mut Cluster, member: usize) -> Result<()> {
     stop(cluster, member).await?;
     change_row(&cluster.setup(member).data_dir(), b"key-7", b"lies")?;
     cluster.restart(member).await
+}
+
+async fn change_values_while_running(cluster: &Cluster, member: usize) -> Result<()> {
+    let client = cluster.client(member).await?;
+    put_marked(&client).await?;
+    // A backup begins with a flush of the database.
+    drop(client.maintenance().snapshot(SnapshotRequest {}).await?);
+    change_marked_unnoticed(&data_file(cluster.setup(member))?)
 }
 
 /// Stops a member normally, so that its database contains all changes.

@@ -200,9 +200,8 @@ pub fn digests_find_a_wrong_member(ferrod: &Path) -> Result<()> {
         change_marked_unnoticed(&data_file(cluster.setup(wrong))?)?;
         cluster.spawn(wrong)?;
         cluster.wait_end(wrong).await.context("it goes on")?;
-        cluster
-            .wait_for_log(cluster.leader().await?, r#""compact-revision":-2,"hashes""#)
-            .await?;
+        let said = cluster.setup(wrong).log_tail(5);
+        ensure!(said.contains("by the digests at revision"), "{said}");
         cluster.restart(wrong).await?;
         cluster.check_same_data().await
     })

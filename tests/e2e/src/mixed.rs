@@ -40,6 +40,10 @@ pub enum Scenario {
     Restarts,
     /// A ferrod with other keys does not begin to serve.
     OtherKeys,
+    /// The comparison neither stalls an etcd that leads, nor believes one that is compacting.
+    EqualKeys,
+    /// `migrate --check` finds etcds that differ, and a ferrod that joins them only reports it.
+    DifferingEtcds,
     /// A ferrod that differs after a compaction stops.
     OtherHistory,
     /// A ferrod that counts other members stops.
@@ -99,6 +103,8 @@ pub fn run(options: &Options) -> Result<()> {
             Scenario::Requests => requests::at_each_member(&programs, folder).await,
             Scenario::Restarts => requests::after_restarts(&programs, folder).await,
             Scenario::OtherKeys => differences::keys(&programs, folder).await,
+            Scenario::EqualKeys => differences::equal_keys(&programs, folder).await,
+            Scenario::DifferingEtcds => differences::among_etcds(&programs, folder).await,
             Scenario::OtherHistory => differences::history(&programs, folder).await,
             Scenario::OtherMembers => differences::members(&programs, folder).await,
             Scenario::NeededMembers => differences::needed_members(&programs, folder).await,

@@ -22,38 +22,12 @@ const SHORT: Duration = Duration::from_millis(25);
 /// Interval of looking whether a large store has become small.
 const LARGE_PAUSE: Duration = Duration::from_secs(10);
 
-/// Starts the thread. It ends with the key space.
+/// Starts the thread, which ends with the key space. It hashes nothing while the store is so large that
+/// members compare digests, unless one of them `is_etcd`.
 ///
 /// # Errors
 /// If the thread cannot be created.
 pub fn start(
-    views: &Views,
-    clock: Arc<dyn Clock>,
-    recovery: Arc<RecoveryState>,
-) -> io::Result<JoinHandle<()>> {
-    spawn(views, clock, recovery, || true)
-}
-
-/// Like `start_hashing`, but there are no hashes while the store is so large that members compare
-/// digests.
-///
-/// # Errors
-/// If the thread cannot be created.
-pub fn start_while_small(
-    views: &Views,
-    cluster: ClusterView,
-    clock: Arc<dyn Clock>,
-    recovery: Arc<RecoveryState>,
-) -> io::Result<JoinHandle<()>> {
-    start_while_needed(views, cluster, clock, recovery, |_| false)
-}
-
-/// Like `start_hashing_while_small`, but also hashes a large store while a member `is_etcd`, because
-/// that has no digests.
-///
-/// # Errors
-/// If the thread cannot be created.
-pub fn start_while_needed(
     views: &Views,
     cluster: ClusterView,
     clock: Arc<dyn Clock>,
@@ -68,11 +42,11 @@ pub fn start_while_needed(
             .present
             .keys()
             .any(|id| is_etcd(MemberId(*id)));
-        has_etcd || !super::digests::suffice(&of_thread, &cluster)
+        has_etcd || !super::situation::digests_suffice(&of_thread, &cluster)
     })
 }
 
-fn spawn(
+pub(super) fn spawn(
     views: &Views,
     clock: Arc<dyn Clock>,
     recovery: Arc<RecoveryState>,

@@ -1,6 +1,7 @@
 //! Defragments the database: on request, and by itself when its file is mostly empty.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ferrod_env::background;
@@ -36,7 +37,7 @@ pub async fn shrink(engine: Arc<Engine>, wait: Duration) {
         tokio::time::sleep((wait / SAMPLES).max(Duration::from_millis(10))).await;
         // The rows of a compaction that are still there would be copied in vain.
         let is_deleting = engine.views.compaction_finished() < engine.views.load().compacted();
-        let is_busy = engine.metrics.disk.defrag_inflight.get() > 0;
+        let is_busy = engine.state().defragmentations.load(Ordering::Relaxed) > 0;
         sparse_samples = match engine.backend.sizes().is_ok_and(is_sparse) && !is_busy {
             true => sparse_samples + 1,
             false => 0,
@@ -69,11 +70,14 @@ pub async fn shrink(engine: Arc<Engine>, wait: Duration) {
 /// If the copy cannot be written, or a row is damaged.
 pub fn defragment(engine: &Engine) -> Result<(), ferrod_mvcc::Error> {
     let disk = &engine.metrics.disk;
+    let running = &engine.state().defragmentations;
+    running.fetch_add(1, Ordering::Relaxed);
     disk.defrag_inflight.inc();
     let timer = disk.backend_defrag_duration_seconds.start_timer();
     let done = defragment_and_log(engine);
     timer.observe_duration();
     disk.defrag_inflight.dec();
+    running.fetch_sub(1, Ordering::Relaxed);
     done
 }
 

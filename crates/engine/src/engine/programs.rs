@@ -2,7 +2,9 @@
 
 use ferrod_config::version::ETCD_VERSION;
 use ferrod_node::MemberId;
+use ferrod_replica::internal::referee::RunsEtcd;
 use ferrod_requests::PeerKind;
+use ferrod_store::ClusterLevel;
 
 use super::Engine;
 
@@ -28,30 +30,58 @@ pub struct MemberProgram {
 }
 
 impl Engine {
+    /// Whether a member runs etcd. All other such questions are answered from this.
+    pub(crate) fn runs_etcd(&self, member: MemberId) -> RunsEtcd {
+        match self.peers.kind(member) {
+            _ if member == self.member => RunsEtcd::No,
+            Some(PeerKind::Ferrod) => RunsEtcd::No,
+            Some(PeerKind::Etcd) => RunsEtcd::Yes,
+            None => RunsEtcd::Maybe,
+        }
+    }
+
+    fn any_runs_etcd(&self) -> RunsEtcd {
+        let cluster = self.cluster.load();
+        let members = cluster.members.present.keys();
+        members
+            .map(|id| self.runs_etcd(MemberId(*id)))
+            .max()
+            .unwrap_or_default()
+    }
+
+    /// Whether all members are known to run ferrod. One that has never been seen may be an etcd.
+    pub fn has_only_ferrods(&self) -> bool {
+        self.cluster.level() < ClusterLevel::ETCD_PEERS || self.any_runs_etcd() == RunsEtcd::No
+    }
+
     /// The members that ran etcd when they were last seen.
     pub fn etcd_members(&self) -> Vec<MemberId> {
         let cluster = self.cluster.load();
         let members = cluster.members.present.keys().map(|id| MemberId(*id));
-        members.filter(|id| self.is_etcd(*id)).collect()
+        members
+            .filter(|id| self.runs_etcd(*id) == RunsEtcd::Yes)
+            .collect()
     }
 
     /// Whether there is such a member.
     pub fn has_etcd(&self) -> bool {
-        !self.etcd_members().is_empty()
+        self.any_runs_etcd() == RunsEtcd::Yes
     }
 
     /// The program of a member.
     pub fn program_of(&self, member: MemberId) -> MemberProgram {
-        let (name, version) = match self.peers.kind(member) {
-            _ if member == self.member => ("ferrod", Some(ETCD_VERSION.to_owned())),
-            Some(PeerKind::Ferrod) => ("ferrod", None),
-            Some(PeerKind::Etcd) => ("etcd", self.peers.etcd_version(member)),
-            None => ("unknown", None),
+        let (name, version) = match self.runs_etcd(member) {
+            RunsEtcd::No => (
+                "ferrod",
+                (member == self.member).then(|| ETCD_VERSION.to_owned()),
+            ),
+            RunsEtcd::Yes => ("etcd", self.peers.etcd_version(member)),
+            RunsEtcd::Maybe => ("unknown", None),
         };
         MemberProgram {
             name,
             version,
-            equal_at: self.metrics.server.last_equal(&member.to_string()),
+            equal_at: self.state().equal_at().get(&member).copied(),
         }
     }
 
@@ -64,15 +94,11 @@ impl Engine {
         }
     }
 
-    pub(crate) fn is_etcd(&self, member: MemberId) -> bool {
-        self.peers.kind(member) == Some(PeerKind::Etcd)
-    }
-
     /// Notes that another member has the same hash as this one.
     pub(crate) fn note_equal(&self, member: MemberId) {
+        let now = self.unix_seconds();
+        self.state().equal_at().insert(member, now);
         let times = &self.metrics.server.peer_last_equal_timestamp_seconds;
-        times
-            .with_label_values(&[member.to_string()])
-            .set(self.unix_seconds());
+        times.with_label_values(&[member.to_string()]).set(now);
     }
 }

@@ -46,9 +46,7 @@ pub(super) async fn give(context: &PeerContext, to: MemberId) -> Result<Snapshot
     let permit = context.snapshots.newest_permit.clone().try_acquire_owned();
     let permit =
         permit.map_err(|_| Status::unavailable("the state is being sent to another member"))?;
-    let (export, state) = prepare(&context.snapshots)
-        .await
-        .map_err(Status::unavailable)?;
+    let (export, state) = prepare(context).await.map_err(Status::unavailable)?;
     tracing::warn!(
         "remote-peer-id" = %to,
         "snapshot-index" = state.index.0,

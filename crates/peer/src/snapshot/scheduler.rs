@@ -13,7 +13,6 @@ use tokio::sync::mpsc;
 use super::SchedulerCommand;
 use super::send::OutgoingSnapshot;
 use crate::context::PeerContext;
-use crate::snapshot_storage::SnapshotStorage;
 use ferrod_requests::flush_applied;
 
 /// Limit of snapshots that are prepared or sent at the same time. Each one delays deletes, and
@@ -116,7 +115,7 @@ impl SnapshotScheduler {
             self.offers.insert(to, Offer::Preparing);
             let (context, events) = (self.context.clone(), self.event_sender.clone());
             let task = async move {
-                let prepared = prepare(&context.snapshots).await;
+                let prepared = prepare(&context).await;
                 if prepared.is_err() {
                     tokio::time::sleep(FAILURE_PAUSE).await;
                 }
@@ -191,7 +190,11 @@ impl SnapshotScheduler {
 }
 
 /// Starts an export of the applied state.
-pub(super) async fn prepare(snapshots: &SnapshotStorage) -> Prepared {
+pub(super) async fn prepare(context: &PeerContext) -> Prepared {
+    if context.recovery.is_fenced() {
+        return Err("the state of this member differs from that of the others".to_owned());
+    }
+    let snapshots = &context.snapshots;
     // After the timeout, the export contains what is flushed.
     let _in_time = flush_applied(&snapshots.views, FLUSH_TIMEOUT).await;
     let views = snapshots.views.clone();

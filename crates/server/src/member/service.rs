@@ -1,14 +1,15 @@
 //! A member whose log runs: it connects to the others, serves clients, and stops.
 
-use std::collections::BTreeSet;
-use std::path::Path;
+mod comparison;
+
 use std::pin::Pin;
 use std::sync::Arc;
 
 use ferrod_config::{Config, Gate};
-use ferrod_node::MemberId;
 use ferrod_peer::PeerThread;
+use ferrod_recovery::internal::{Doubt, MemberCondition, Permission, Purpose};
 use ferrod_recovery::{level_file, unconfirmed};
+use ferrod_replica::internal::referee::Start;
 use ferrod_replica::{CompletionQueue, WatchStreams};
 use futures_util::FutureExt as _;
 use tokio::sync::watch;
@@ -27,8 +28,8 @@ use crate::dashboard;
 use crate::error::Error;
 use crate::http_api::HttpState;
 use crate::serve::Runtimes;
-use ferrod_backup::{BackupDestination, HeldCalls, Shipping};
-use ferrod_engine::corruption_check::{self, CorruptionChecker, SummaryComparison};
+use comparison::PendingDecision;
+use ferrod_backup::{BackupDestination, Shipping};
 use ferrod_grpc::internal::LongReads;
 use ferrod_grpc::internal::Worker;
 
@@ -43,7 +44,8 @@ pub(super) struct RunningMember<'m> {
     runtimes: Arc<Runtimes>,
     stop: watch::Sender<bool>,
     opened: Opened,
-    checker: Arc<CorruptionChecker>,
+    /// Present until the member begins to come up.
+    decision: Option<PendingDecision>,
     /// The continuous backup, once the member is ready.
     shipping: Option<Shipping>,
     /// Whether the directory had data before this start.
@@ -68,14 +70,7 @@ impl<'m> RunningMember<'m> {
         let inboxes = opened.take_inboxes();
         let (stop, stopping) = watch::channel(false);
         let runtimes = start_runtimes(&opened, &stopping)?;
-        let ahead = unconfirmed::ahead(&config.member_dir())
-            .map_err(|source| Error::system("read which members are ahead", source))?;
-        let checker = Arc::new(CorruptionChecker::new(
-            opened.engine.clone(),
-            opened.summaries.clone(),
-            opened.newcomer().origin(),
-            ahead,
-        ));
+        let checker = comparison::resume(&opened, &config.member_dir())?;
         let http = Arc::new(HttpState::new(config, opened.engine.clock.wall()));
         let mut upkeep = upkeep::start(
             &opened.engine,
@@ -85,6 +80,7 @@ impl<'m> RunningMember<'m> {
             config,
             inboxes,
         );
+        let decision = comparison::spawn(checker, &opened, config, &mut upkeep);
         let handshakes = listeners.peer_handshakes();
         let peers = opened.talk(listeners.take_peer(), handshakes)?;
         let hasten = election::hasten_first(
@@ -116,7 +112,7 @@ impl<'m> RunningMember<'m> {
             runtimes,
             stop,
             opened,
-            checker,
+            decision: Some(decision),
             shipping: None,
             had_data,
         })
@@ -138,25 +134,26 @@ impl<'m> RunningMember<'m> {
             .archive
             .enabled
             .set(destination.is_some().into());
-        // A recovering member refuses all requests of clients with the reason.
-        if engine.recovery.is_recovering() {
+        // A recovering or fenced member refuses all requests of clients with the reason.
+        let refuses = engine.recovery.reason().is_some();
+        if refuses {
             self.client_listeners.open_for_clients();
         }
         let mut level =
             LevelKeeper::new(engine.clone(), self.opened.directory().clone(), self.config);
+        let decision = self.decision.take().expect("a member comes up once");
         let coming_up = async {
-            let summaries = tokio::select! {
-                up = come_up(&self.opened, &self.checker, self.config, self.had_data) => up?,
+            tokio::select! {
+                up = come_up(&self.opened, decision, self.config, self.had_data) => up?,
                 never = level.keep_recording() => match never {},
-                never = self.checker.follow_members() => match never {},
-            };
+            }
             // So the directory of a single member is marked before it has any client.
             level.check().await;
-            Ok::<_, Error>(summaries)
+            Ok::<_, Error>(())
         };
         let mut coming_up = Box::pin(coming_up);
-        let mut may_strand = !engine.recovery.is_recovering();
-        let summaries = loop {
+        let mut may_strand = !refuses;
+        loop {
             tokio::select! {
                 up = &mut coming_up => break up?,
                 () = ferrod_backup::stranded(engine), if may_strand => {
@@ -166,17 +163,10 @@ impl<'m> RunningMember<'m> {
                 }
                 ended = self.ends.first(&mut self.client_listeners) => return ended,
             }
-        };
+        }
         drop(coming_up);
         self.opened.services.held_calls.release();
-        self.upkeep.spawn(summaries.run().boxed());
         self.upkeep.spawn(level.run().boxed());
-        self.upkeep
-            .spawn(corruption_check::compare_beside_etcd(self.checker.clone()).boxed());
-        if self.had_data {
-            self.upkeep
-                .spawn(corruption_check::request_comparison(self.checker.clone()).boxed());
-        }
         // Only now is the state of this member known to be right.
         if let Some((destination, log)) = destination.zip(self.opened.applied_log.clone()) {
             let shipping = Shipping::start(engine.clone(), log, destination);
@@ -236,18 +226,22 @@ impl<'m> RunningMember<'m> {
 }
 
 /// Waits until the member can serve clients: it has recovered, has published its name, and its
-/// state was compared. Returns the comparison, which continues while it serves.
+/// state was compared.
 async fn come_up(
     opened: &Opened,
-    checker: &Arc<CorruptionChecker>,
+    decision: PendingDecision,
     config: &Config,
     had_data: bool,
-) -> Result<SummaryComparison, Error> {
+) -> Result<(), Error> {
     let engine = &opened.engine;
     let held_calls = &opened.services.held_calls;
     let recovers = engine.recovery.is_recovering();
     let member_dir = config.member_dir();
-    let is_unconfirmed = unconfirmed::is_marked(&member_dir);
+    let condition = || {
+        MemberCondition::read(&member_dir)
+            .map_err(|source| Error::system("read the condition of this member", source))
+    };
+    let is_unconfirmed = condition()?.has(Doubt::Unconfirmed);
     if is_unconfirmed {
         held_calls.note_unconfirmed();
     }
@@ -256,40 +250,30 @@ async fn come_up(
     }
     first_start::wait_until_accepted(opened, &member_dir).await?;
     announce::publish(engine, config).await;
-    let mut summaries = SummaryComparison::new(checker.clone());
-    let is_new = recovers || !had_data || is_unconfirmed;
-    let on_behind = |ahead: &_| note_behind(held_calls, &member_dir, ahead);
-    summaries.pass(is_new, on_behind).await;
-    if is_unconfirmed {
-        checker.check_against_leader().await;
-    }
-    checker.check_against_etcd().await;
-    if had_data && !engine.has_etcd() && config.gates.is_enabled(Gate::InitialCorruptCheck) {
-        let check = corruption_check::check_before_serving(checker);
-        check.await.map_err(Error::Start)?;
+    let start = Start {
+        had_data,
+        is_new: recovers || !had_data || is_unconfirmed,
+        is_unconfirmed,
+        is_strict: had_data && config.gates.is_enabled(Gate::InitialCorruptCheck),
+    };
+    decision.wait(engine.member, start).await;
+    unconfirmed::clear(&member_dir)
+        .map_err(|source| Error::system("note that this member is complete", source))?;
+    if let Permission::Refused(doubt) = condition()?.permission(Purpose::Serve) {
+        let path = member_dir.join(doubt.file_name());
+        // Whoever has just noted the doubt is stopping the member too, with a better message.
+        engine.recovery.stop(format!(
+            "a member {doubt} must not serve; see {}",
+            path.display()
+        ));
+        return Err(opened.fatal().await);
     }
     if recovers {
         recovery::finish(engine);
     }
-    unconfirmed::clear(&member_dir)
-        .map_err(|source| Error::system("note that this member is complete", source))?;
-    Ok(summaries)
-}
-
-/// Remembers which members are ahead, so that a restart without them does not let this one serve.
-fn note_behind(held_calls: &HeldCalls, member_dir: &Path, ahead: &BTreeSet<u64>) {
-    held_calls.note_unconfirmed();
-    // A member must be able to start on a full disk.
-    if let Err(error) = unconfirmed::mark_behind(member_dir, ahead) {
-        tracing::warn!(%error, "failed to note that this member may lack data");
-    }
-    let ids: Vec<String> = ahead.iter().map(|id| MemberId(*id).to_string()).collect();
-    tracing::error!(
-        members = ids.join(","),
-        path = %unconfirmed::path(member_dir).display(),
-        "serving no client until these members agree, because they may have data that this one lacks; \
-         if they are lost for good, stop all members and remove this file on each"
-    );
+    // This also shows a fence.
+    engine.metrics.server.recovering.set(0);
+    Ok(())
 }
 
 /// The events that stop a member.

@@ -1,5 +1,5 @@
 //! Background tasks of a member: timeouts of requests, expiry of leases and tokens, answers to
-//! other members, compactions, backups, comparisons, and the upkeep of the database.
+//! other members, compactions, backups, and the upkeep of the database.
 
 mod auto_compaction;
 mod http_compaction;
@@ -20,7 +20,7 @@ use tokio::task::JoinSet;
 
 use crate::dashboard;
 use crate::http_history::HttpHistory;
-use ferrod_engine::corruption_check::{self, CorruptionChecker};
+use ferrod_engine::corruption_check::CorruptionChecker;
 use ferrod_engine::{Engine, ForwardedRenewal, database, forward_renewals};
 use ferrod_grpc::internal::{CallCredentials, CallServices};
 use ferrod_grpc::internal::{SpanQueue, export_spans};
@@ -70,7 +70,6 @@ pub(super) fn start(
     tasks.spawn(note_revisions(engine.clone(), services.clone()).boxed());
     tasks.spawn(tokens::run(engine.clone()).boxed());
     tasks.spawn(ferrod_backup::run(engine.clone(), config.backups.clone()).boxed());
-    tasks.spawn(corruption_check::compare(checker.clone(), config.checks).boxed());
     if let Some(bytes) = config.index_checkpoint_bytes {
         tasks.spawn(database::keep_checkpoints(engine.clone(), bytes).boxed());
     }

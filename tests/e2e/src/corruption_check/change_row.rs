@@ -12,7 +12,7 @@ use ferrod_mvcc::{Bucket, KeyValue};
 ///
 /// # Errors
 /// If the member has no row of the key.
-pub(super) fn change_row(data_dir: &Path, key: &[u8], value: &[u8]) -> Result<()> {
+pub fn change_row(data_dir: &Path, key: &[u8], value: &[u8]) -> Result<()> {
     let store = data_dir.join("member").join("db");
     let lmdb = Lmdb::open(&store, LmdbOptions::default())?;
     let mut newest = None;

@@ -1,12 +1,13 @@
-//! A ferrod that differs from the etcds stops and leaves the cluster to them, unless they need it.
+//! A ferrod that differs from the etcds is fenced, and the cluster goes on.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
 use ferrod_harness::member_files::{first_segment, flip_in_the_middle};
-use ferrod_harness::{Cluster, PATIENCE, binaries, programs};
+use ferrod_harness::{Cluster, PATIENCE, binaries, pages, programs};
 use ferrod_proto::etcdserverpb::request_op::Request;
 use ferrod_proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, MemberListRequest, MemberRemoveRequest, PutRequest,
@@ -39,6 +40,16 @@ pub(super) async fn keys(programs: &Programs, folder: &Path) -> Result<()> {
     }
     cluster.spawn(FERROD)?;
     stops_alone(&mut cluster, DIFFERS).await?;
+
+    // A supervisor starts it again. It makes a quorum with one etcd, and still serves nobody.
+    compact_all(&cluster, ETCD).await?;
+    cluster.kill(2)?;
+    cluster.spawn(FERROD)?;
+    cluster.wait_for_log(FERROD, "stays fenced").await?;
+    cluster.put(ETCD, "with its vote", "1").await?;
+    let read = cluster.client(FERROD).await?.get("key").await;
+    let ready = pages::get(&cluster.setup(FERROD).endpoint(), "/readyz").await?;
+    ensure!(read.is_err() && ready.status == 503, "it serves: {read:?}");
     ensure!(
         !cluster
             .setup(FERROD)
@@ -46,6 +57,140 @@ pub(super) async fn keys(programs: &Programs, folder: &Path) -> Result<()> {
             .contains("ready to serve client requests"),
         "it has served"
     );
+
+    // The way out that it names.
+    cluster.restart(2).await?;
+    cluster.kill(FERROD)?;
+    cluster.put(ETCD, "without it", "1").await?;
+    let mut members = cluster.client(ETCD).await?.cluster();
+    let etcds = [cluster.id(ETCD).await?, cluster.id(2).await?];
+    let listed = members
+        .member_list(MemberListRequest { linearizable: true })
+        .await?
+        .into_inner()
+        .members;
+    let id = listed
+        .iter()
+        .find(|member| !etcds.contains(&member.id))
+        .context("a ferrod")?
+        .id;
+    members.member_remove(MemberRemoveRequest { id }).await?;
+    cluster.forget(FERROD);
+    add_ferrod_learner(&mut cluster, programs).await.map(drop)
+}
+
+async fn add_ferrod_learner(cluster: &mut Cluster, programs: &Programs) -> Result<usize> {
+    let new = cluster.members().end;
+    cluster.add(0, true).await?;
+    // It may ask any of them for the members.
+    for member in 0..new {
+        cluster.get(member, "key").await?;
+    }
+    let joining = programs
+        .ferrod
+        .clone()
+        .flag("--initial-cluster-state=existing");
+    cluster.configure(|member, setup| {
+        if member == new {
+            setup.program(joining.clone())
+        } else {
+            setup
+        }
+    });
+    cluster.restart(new).await?;
+    Ok(new)
+}
+
+async fn compact_all(cluster: &Cluster, member: usize) -> Result<()> {
+    let revision = cluster.put(member, "last", "1").await?;
+    let request = CompactionRequest {
+        revision,
+        physical: true,
+    };
+    cluster.client(member).await?.kv().compact(request).await?;
+    Ok(())
+}
+
+/// A ferrod restarts while the only etcd leads, and again while that deletes the rows of an empty store.
+pub(super) async fn equal_keys(programs: &Programs, folder: &Path) -> Result<()> {
+    const ONLY_ETCD: usize = 2;
+    const HASHES: &str = "etcd_mvcc_hash_rev_duration_seconds_count";
+    let slow = programs.etcd.clone().flag("--compaction-batch-limit=1");
+    let programs = Programs {
+        ferrod: programs.ferrod.clone(),
+        etcd: slow.flag("--compaction-sleep-interval=1m"),
+    };
+    let mut cluster = programs.cluster(folder, 2)?;
+    cluster.start_all().await?;
+    cluster.move_leader(ONLY_ETCD).await?;
+    cluster.stop(FERROD).await?;
+    let before = cluster.metric(ONLY_ETCD, HASHES).await?;
+    cluster.restart(FERROD).await?;
+    ensure!(
+        cluster.metric(ONLY_ETCD, HASHES).await? <= before,
+        "the leader has hashed"
+    );
+
+    cluster.move_leader(1).await?;
+    for value in ["1", "2", "3"] {
+        cluster.put(1, "key", value).await?;
+    }
+    let mut kv = cluster.client(1).await?.kv();
+    let delete = DeleteRangeRequest {
+        key: "key".into(),
+        ..DeleteRangeRequest::default()
+    };
+    let revision = kv
+        .delete_range(delete)
+        .await?
+        .into_inner()
+        .header
+        .context("a header")?
+        .revision;
+    kv.compact(CompactionRequest {
+        revision,
+        physical: false,
+    })
+    .await?;
+    cluster.stop(FERROD).await?;
+    cluster.restart(FERROD).await?;
+    ensure!(
+        !cluster.setup(FERROD).log().contains("inconsistency"),
+        "it has found a difference"
+    );
+    cluster.put(FERROD, "key", "4").await.map(drop)
+}
+
+/// One of three etcds was restored from another backup with the same revision.
+pub(super) async fn among_etcds(programs: &Programs, folder: &Path) -> Result<()> {
+    let mut cluster = programs.cluster(folder, 0)?;
+    let (right, wrong) = (
+        backup(programs, folder, "right").await?,
+        backup(programs, folder, "wrong").await?,
+    );
+    let etcdutl = programs.etcd.path().with_file_name("etcdutl");
+    for (member, backup) in [&right, &right, &wrong].into_iter().enumerate() {
+        programs::restore(&etcdutl, backup, cluster.setup(member))?;
+    }
+    cluster.start_all().await?;
+    cluster.move_leader(0).await?;
+    let mut check = Command::new(binaries::ferroctl()?);
+    check.args([
+        "--endpoints",
+        &cluster.setup(0).endpoint(),
+        "migrate",
+        "--check",
+    ]);
+    programs::refuses(&check.output()?, &["have different data"])?;
+
+    let learner = add_ferrod_learner(&mut cluster, programs).await?;
+    compact_all(&cluster, 0).await?;
+    cluster
+        .wait_for_log(learner, "members differ from the majority")
+        .await?;
+    cluster.put(0, "afterwards", "1").await?;
+    let errors = cluster.status(0).await?.errors;
+    ensure!(errors.is_empty(), "{errors:?}");
     Ok(())
 }
 
@@ -79,6 +224,7 @@ pub(super) async fn history(programs: &Programs, folder: &Path) -> Result<()> {
     };
     let compared_at_start = cluster.metric(FERROD, LAST_EQUAL).await?;
     ensure!(compared_at_start > 0.0, "it serves without a comparison");
+    cluster.move_leader(FERROD).await?;
     compact(cluster.put(ETCD, "key", "1").await?).await?;
     // The sum of two times, because now both etcds are asked.
     let both = poll(PATIENCE, async || {
@@ -86,6 +232,7 @@ pub(super) async fn history(programs: &Programs, folder: &Path) -> Result<()> {
     });
     both.await
         .context("it does not compare after a compaction")?;
+    cluster.move_leader(ETCD).await?;
 
     let delete = DeleteRangeRequest {
         key: "k".into(),
@@ -129,8 +276,14 @@ pub(super) async fn members(programs: &Programs, folder: &Path) -> Result<()> {
     cluster
         .wait_for_log(FERROD, "has the same members as etcd\",\"members\":4")
         .await?;
-    cluster.add(ETCD, true).await?;
-    stops_alone(&mut cluster, "--max-learners").await
+    let id = cluster.add(ETCD, true).await?;
+    stops_alone(&mut cluster, "--max-learners").await?;
+
+    // The way out that it names.
+    let mut members = cluster.client(ETCD).await?.cluster();
+    members.member_remove(MemberRemoveRequest { id }).await?;
+    cluster.restart(FERROD).await?;
+    cluster.put(FERROD, "again", "1").await.map(drop)
 }
 
 /// The same with two ferrods, without which the etcd has no quorum.

@@ -45,12 +45,13 @@ pub(super) async fn at_each_member(programs: &Programs, folder: &Path) -> Result
     for leader in [0, 2] {
         cluster.move_leader(leader).await?;
         cluster.wait_writable().await?;
+        // The etcd is compared only while it follows.
+        shows_the_programs(&cluster).await?;
         for member in cluster.members() {
             let served = serves(&cluster, member).await;
             served.with_context(|| format!("at member {member}, while {leader} leads"))?;
         }
     }
-    shows_the_programs(&cluster).await?;
     cluster
         .wait_for_log(2, r#""number-of-peers-checked":2"#)
         .await?;

@@ -17,6 +17,7 @@ use ferrod_node::{
     ConfState, DurableLog, HardState, LogBatch, LogIndex, MemberId, ReadyNumber, SnapshotMeta, Term,
 };
 use ferrod_peer::NewestState;
+use ferrod_recovery::internal::differs;
 use ferrod_recovery::{Contents, ReplacementMarker, unconfirmed};
 
 use super::quarantine::{free_number, put_aside};
@@ -60,11 +61,17 @@ impl MemberOpener<'_> {
                 break;
             };
             if round.is_multiple_of(ROUNDS_PER_LOG_LINE) {
-                tracing::warn!(reason, "cannot get the state of another member yet");
+                tracing::warn!(
+                    reason,
+                    path = %path.display(),
+                    "cannot get the state of another member yet; start one that has the right state. If they are lost for good, stop \
+                     this member, remove this file, and move a new db.damaged-N beside it back to db"
+                );
             }
             tokio::time::sleep(ROUND_PAUSE).await;
         }
         origin::forget(&dir)?;
+        differs::clear(&dir).map_err(|source| system("remove", &differs::path(&dir), source))?;
         if unconfirmed::is_marked(&dir) {
             // No member is known to be ahead of the new state.
             let marked = unconfirmed::mark_behind(&dir, &BTreeSet::new());

@@ -1,0 +1,25 @@
+//! Shared state of a member that is no part of the public interface.
+//!
+//! Programs can build an `Engine` from its fields, so it cannot gain one. New state goes here, and
+//! `Engine::state` finds it. Metrics may mirror it, but no decision reads them.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use ferrod_node::MemberId;
+
+/// One for each run of a member.
+#[derive(Debug, Default)]
+pub(crate) struct EngineState {
+    /// The number of defragmentations that are running or waiting.
+    pub(crate) defragmentations: AtomicUsize,
+    equal_at: Mutex<BTreeMap<MemberId, i64>>,
+}
+
+impl EngineState {
+    /// When each member last had the same hash as this one, in seconds since 1970.
+    pub(crate) fn equal_at(&self) -> MutexGuard<'_, BTreeMap<MemberId, i64>> {
+        self.equal_at.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
