@@ -10,6 +10,8 @@
 //! backend is the one in memory, whose commits are atomic like LMDB's. `world/heal.rs` simulates
 //! how a damaged member asks the others; the node judges their answers.
 //!
+//! Each seed also runs a second, small simulation, in which members differ (`verdicts.rs`).
+//!
 //! Reading order: `plan.rs`, `world.rs`, `world/members.rs`, `invariants.rs`.
 
 mod host;
@@ -21,6 +23,7 @@ mod run;
 mod single_troubles;
 mod trace;
 mod users;
+mod verdicts;
 mod watching;
 mod workload;
 mod world;

@@ -4,16 +4,16 @@ use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use ferrod_env::Mutant;
-#[cfg(feature = "mutants")]
-use ferrod_env::activate;
 use ferrod_harness::check::history::Summary;
 use ferrod_harness::clock::now;
+use ferrod_replica::internal::referee::RefereeMutant;
 use parking_lot::Mutex;
 
 use super::plan::Plan;
 use super::trace::Trace;
+use super::verdicts::{self, TABLE_MUTANTS, TableMutant};
 use super::world::{Counts, World};
 
 /// Options of the suite.
@@ -140,6 +140,8 @@ fn in_parallel<T: Send>(
 /// The broken promise.
 fn check(seed: u64, options: &Options) -> Result<Finished> {
     let single = options.seed.is_some();
+    compare_members(seed, None, options.trace && single)
+        .with_context(|| format!("the comparison of members breaks a promise; to repeat: cargo xtask sim --seed {seed} --trace"))?;
     let finished = once(seed, false, options.trace && single);
     if let Err(violation) = &finished.verdict {
         report(seed, &finished, violation);
@@ -173,33 +175,34 @@ fn find_mutants(name: &str, minutes: u64, jobs: Option<usize>) -> Result<()> {
         cfg!(feature = "mutants"),
         "this build has no mutants; use `cargo xtask sim --mutants`"
     );
-    let is_chosen = |mutant: &Mutant| name == "all" || format!("{mutant:?}") == name;
-    let chosen: Vec<Mutant> = Mutant::ALL.into_iter().filter(is_chosen).collect();
+    let is_chosen = |mutant: &AnyMutant| name == "all" || mutant.name() == name;
+    let chosen: Vec<AnyMutant> = AnyMutant::all().filter(is_chosen).collect();
     ensure!(
         !chosen.is_empty(),
         "no mutant has this name; there are: {:?}",
-        Mutant::ALL
+        AnyMutant::all().map(AnyMutant::name).collect::<Vec<_>>()
     );
     // Some are found by a panic, whose message is reported here.
     std::panic::set_hook(Box::new(|_| {}));
     let missed = Mutex::new(Vec::new());
     in_parallel(jobs, chosen.iter(), |mutant| {
         // The switch is one of this thread.
-        activate(Some(*mutant));
+        activate(*mutant);
+        let name = mutant.name();
         let began = now();
         let limit = Duration::from_secs(60 * minutes);
         let found = (0..u64::MAX)
             .take_while(|_| now() - began < limit)
-            .find_map(|seed| Some((seed, once(seed, false, false).verdict.err()?)));
+            .find_map(|seed| Some((seed, mutant.violation(seed)?)));
         let took = (now() - began).as_secs_f64();
         match found {
             Some((seed, violation)) => {
                 let short: String = violation.chars().take(150).collect();
-                println!("mutant {mutant:?}: found by seed {seed} after {took:.1} s: {short}");
+                println!("mutant {name}: found by seed {seed} after {took:.1} s: {short}");
             }
             None => {
-                println!("mutant {mutant:?}: NOT FOUND in {took:.0} s");
-                missed.lock().push(*mutant);
+                println!("mutant {name}: NOT FOUND in {took:.0} s");
+                missed.lock().push(name);
             }
         }
         true
@@ -214,9 +217,59 @@ fn find_mutants(name: &str, minutes: u64, jobs: Option<usize>) -> Result<()> {
     Ok(())
 }
 
+/// A mutant of either simulation.
+#[derive(Clone, Copy)]
+enum AnyMutant {
+    Cluster(Mutant),
+    Referee(RefereeMutant),
+    Table(TableMutant),
+}
+
+impl AnyMutant {
+    fn all() -> impl Iterator<Item = AnyMutant> {
+        let of_cluster = Mutant::ALL.into_iter().map(AnyMutant::Cluster);
+        of_cluster
+            .chain(RefereeMutant::ALL.map(AnyMutant::Referee))
+            .chain(TABLE_MUTANTS.map(AnyMutant::Table))
+    }
+
+    fn name(self) -> String {
+        match self {
+            AnyMutant::Cluster(mutant) => format!("{mutant:?}"),
+            AnyMutant::Referee(mutant) => format!("{mutant:?}"),
+            AnyMutant::Table((doubt, purpose)) => format!("{doubt:?}May{purpose:?}"),
+        }
+    }
+
+    fn violation(self, seed: u64) -> Option<String> {
+        let of_table = match self {
+            AnyMutant::Cluster(_) => return once(seed, false, false).verdict.err(),
+            AnyMutant::Referee(_) => None,
+            AnyMutant::Table(mutant) => Some(mutant),
+        };
+        Some(compare_members(seed, of_table, false).err()?.to_string())
+    }
+}
+
+fn compare_members(seed: u64, mutant: Option<TableMutant>, aloud: bool) -> Result<()> {
+    let outcome = catch_unwind(|| verdicts::run(seed, mutant, aloud));
+    outcome.unwrap_or_else(|panic| anyhow::bail!("a panic: {}", message(&*panic)))
+}
+
+#[cfg(feature = "mutants")]
+fn activate(mutant: AnyMutant) {
+    let (of_cluster, of_referee) = match mutant {
+        AnyMutant::Cluster(mutant) => (Some(mutant), None),
+        AnyMutant::Referee(mutant) => (None, Some(mutant)),
+        AnyMutant::Table(_) => (None, None),
+    };
+    ferrod_env::activate(of_cluster);
+    RefereeMutant::activate(of_referee);
+}
+
 /// Without feature `mutants` there is nothing to switch.
 #[cfg(not(feature = "mutants"))]
-fn activate(_mutant: Option<Mutant>) {}
+fn activate(_mutant: AnyMutant) {}
 
 fn once(seed: u64, lines: bool, aloud: bool) -> Finished {
     let mut world = World::new(Plan::new(seed), Trace::new(lines, aloud));
