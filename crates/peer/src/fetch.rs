@@ -23,6 +23,8 @@ use super::resolver::DNS_TIMEOUT;
 
 /// Limit of the size of a page.
 const PAGE_BYTES_MAX: usize = 4 << 20;
+/// Enough for a resolver to pass over two dead name servers.
+const CERTIFICATE_CHECK_TIMEOUT: Duration = Duration::from_secs(12);
 /// The name of HTTP/1.1 in the TLS handshake.
 const ALPN_HTTP1: &[u8] = b"http/1.1";
 
@@ -146,26 +148,33 @@ impl PeerDialer {
         path: &'static str,
         timeout: Duration,
     ) -> Result<FetchedPage, FetchError> {
-        let fetching = self.fetch(url, path);
+        let fetching = async { read_page(url, path, self.get(url, path).await?).await };
         let fetched = tokio::time::timeout(timeout, fetching).await;
         fetched.unwrap_or_else(|_| Err(FetchError::Silent(url.clone(), timeout)))
     }
 
-    async fn fetch(&self, url: &MemberUrl, path: &'static str) -> Result<FetchedPage, FetchError> {
-        let failed = |reason: String| FetchError::Read {
-            url: url.clone(),
-            path,
-            reason,
-        };
-        let (parts, body) = self.get(url, path).await?.into_parts();
-        if parts.status != StatusCode::OK {
-            return Err(failed(format!("status {}", parts.status)));
+    /// As [`PeerDialer::page`], but waits longer for a member that has completed the TLS handshake. That
+    /// one runs, and may be checking this member's certificate in DNS.
+    ///
+    /// # Errors
+    /// As [`PeerDialer::page`].
+    #[doc(hidden)]
+    pub async fn page_if_running(
+        &self,
+        url: &MemberUrl,
+        path: &'static str,
+        timeout: Duration,
+    ) -> Result<FetchedPage, FetchError> {
+        if !url.scheme().is_secure() {
+            return self.page(url, path, timeout).await;
         }
-        let body = Limited::new(body, PAGE_BYTES_MAX).collect().await;
-        Ok(FetchedPage {
-            headers: parts.headers,
-            body: body.map_err(|error| failed(error.to_string()))?.to_bytes(),
-        })
+        let sender = tokio::time::timeout(timeout, self.connect_http1(url)).await;
+        let sender = sender.map_err(|_| FetchError::Silent(url.clone(), timeout))?;
+        let sender = sender.map_err(|source| FetchError::Connect(url.clone(), source))?;
+        let fetching = async { read_page(url, path, send_get(sender, url, path).await?).await };
+        let timeout = timeout.max(CERTIFICATE_CHECK_TIMEOUT);
+        let fetched = tokio::time::timeout(timeout, fetching).await;
+        fetched.unwrap_or_else(|_| Err(FetchError::Silent(url.clone(), timeout)))
     }
 
     /// Sends a request, and returns the response with any status.
@@ -177,21 +186,95 @@ impl PeerDialer {
         url: &'a MemberUrl,
         path: &'static str,
     ) -> BoxFuture<'a, Result<Response<Incoming>, FetchError>> {
-        let failed = move |reason: String| FetchError::Read {
-            url: url.clone(),
-            path,
-            reason,
-        };
         let responding = async move {
             let sender = self.connect_http1(url).await;
-            let mut sender = sender.map_err(|source| FetchError::Connect(url.clone(), source))?;
-            let request = Request::get(path)
-                .header(header::HOST, host(url))
-                .body(Body::empty())
-                .map_err(|error| failed(error.to_string()))?;
-            let response = sender.send_request(request).await;
-            response.map_err(|error| failed(ferrod_tls::describe_chain(&error)))
+            let sender = sender.map_err(|source| FetchError::Connect(url.clone(), source))?;
+            send_get(sender, url, path).await
         };
         responding.boxed()
+    }
+}
+
+async fn send_get(
+    mut sender: SendRequest<Body>,
+    url: &MemberUrl,
+    path: &'static str,
+) -> Result<Response<Incoming>, FetchError> {
+    let request = Request::get(path)
+        .header(header::HOST, host(url))
+        .body(Body::empty())
+        .map_err(|error| unread(url, path, error.to_string()))?;
+    let response = sender.send_request(request).await;
+    response.map_err(|error| unread(url, path, ferrod_tls::describe_chain(&error)))
+}
+
+async fn read_page(
+    url: &MemberUrl,
+    path: &'static str,
+    response: Response<Incoming>,
+) -> Result<FetchedPage, FetchError> {
+    let (parts, body) = response.into_parts();
+    if parts.status != StatusCode::OK {
+        return Err(unread(url, path, format!("status {}", parts.status)));
+    }
+    let body = Limited::new(body, PAGE_BYTES_MAX).collect().await;
+    let body = body.map_err(|error| unread(url, path, error.to_string()))?;
+    Ok(FetchedPage {
+        headers: parts.headers,
+        body: body.to_bytes(),
+    })
+}
+
+fn unread(url: &MemberUrl, path: &'static str, reason: String) -> FetchError {
+    let url = url.clone();
+    FetchError::Read { url, path, reason }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use ferrod_tls::sets::{Set, make};
+    use ferrod_tls::{ClientOptions, ClientTls, Protocol, ServerOptions, ServerTls};
+    use tokio::io::AsyncWriteExt as _;
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::encryption::{self, PeerHandshakes};
+
+    #[tokio::test]
+    async fn a_member_may_be_slow_after_its_handshake() {
+        const TIMEOUT: Duration = Duration::from_secs(2);
+        let folder = tempfile::tempdir().unwrap();
+        let files = make(Set::Cfssl, folder.path()).unwrap();
+        let server = ServerTls::new(ServerOptions {
+            certificate: files.server,
+            client_certificates: None,
+            protocol: Protocol::default(),
+        });
+        let handshakes = PeerHandshakes::new(Arc::new(server.unwrap()), false);
+        let client = ClientTls::new(ClientOptions {
+            trusted_ca_file: Some(files.ca),
+            ..ClientOptions::default()
+        });
+        let dialer = PeerDialer::new(Some(client.unwrap()));
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = MemberUrl::parse(&format!("https://{}", listener.local_addr().unwrap())).unwrap();
+        let answering = async {
+            let (stream, remote) = listener.accept().await.unwrap();
+            let mut stream = encryption::accept(Some(&handshakes), stream, remote)
+                .await
+                .unwrap();
+            tokio::time::sleep(TIMEOUT + TIMEOUT / 10).await;
+            stream
+                .write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n[]")
+                .await
+                .unwrap();
+            stream.flush().await.unwrap();
+            stream
+        };
+        let (page, _open) =
+            tokio::join!(dialer.page_if_running(&url, "/members", TIMEOUT), answering);
+        assert_eq!(page.unwrap().body, "[]");
     }
 }

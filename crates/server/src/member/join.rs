@@ -219,7 +219,7 @@ pub(super) async fn ask(
     url: &MemberUrl,
     timeout: Duration,
 ) -> Result<RunningCluster, String> {
-    let page = dialer.page(url, "/members", timeout).await;
+    let page = dialer.page_if_running(url, "/members", timeout).await;
     let page = page.map_err(|error| error_chain(&error))?;
     let id = page.headers.get("x-etcd-cluster-id");
     let id = id.and_then(|id| u64::from_str_radix(id.to_str().ok()?, 16).ok());
