@@ -27,8 +27,8 @@ pub(crate) fn for_call(error: &CallError, endpoints: &str) -> Option<String> {
             cause => {
                 let cause = cause.map(|cause| format!(" ({cause})")).unwrap_or_default();
                 format!(
-                    "No answer from {endpoints}{cause}. Check that the member is running, and that --endpoints names its client URLs; \
-                     --command-timeout sets the time limit."
+                    "No answer from {endpoints}{cause}. Check that the member is running, and that --endpoints names its client URLs. \
+                     A member that has started waits for a majority of its cluster before it answers. --command-timeout sets the time limit."
                 )
             }
         }),
