@@ -17,7 +17,8 @@ pub fn interrupted_at_first(ferrod: &Path) -> Result<()> {
     for after in (0..8).map(|step| Duration::from_millis(10 + 20 * step)) {
         let dir = tempfile::tempdir()?;
         let setup = Setup::new(ferrod, dir.path())?;
-        let interrupted = setup.spawn()?;
+        // Without the flag, it would still be listening for peers at each of these moments.
+        let interrupted = setup.clone().flag("--force-new-cluster").spawn()?;
         std::thread::park_timeout(after);
         interrupted.kill()?;
         let again = setup.start();
