@@ -6,11 +6,12 @@
 use std::io;
 use std::path::Path;
 
+use ferrod_datadir::layout;
 use ferrod_env::files::{OwnerOnly as _, sync_dir};
 use ferrod_recovery::{Contents, StateFile};
 use serde::{Deserialize, Serialize};
 
-const FILE: StateFile = StateFile::named("other-cluster");
+const FILE: StateFile = StateFile::named(layout::OTHER_CLUSTER);
 
 /// A running cluster, which forbids this member to found one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
