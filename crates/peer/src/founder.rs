@@ -10,6 +10,7 @@ mod listen;
 use std::time::Duration;
 
 use ferrod_config::MemberUrl;
+use ferrod_node::Status;
 use ferrod_recovery::Origin;
 use ferrod_store::Member;
 
@@ -29,17 +30,19 @@ impl PeerContext {
     /// whether it has.
     pub(crate) async fn yields_to(&self, caller: Caller) -> bool {
         let is_young = self.incarnation.boot() == 1 && self.clock.now() < PROBATION;
-        let may_yield = caller.cluster == self.cluster_id.0 || is_young;
-        if !may_yield || !self.has_always_been_alone() {
+        // Only this member can have added such a caller, so its log must know it.
+        let is_own =
+            caller.cluster == self.cluster_id.0 && caller.to.is_none_or(|to| to == self.local.0);
+        if !(is_own || is_young) || !self.has_always_been_alone() {
             return false;
         }
         let confirming = async {
-            // The entry that adds the caller may be in the log.
+            // The entry that adds the caller may be in the log, whose end is known once this one leads.
+            self.wait_while_alone(|status| status.soft.leader == self.local)
+                .await;
             let last = self.node.status().last;
-            while self.has_always_been_alone() && self.node.status().applied < last {
-                tokio::time::sleep(APPLIED_POLL).await;
-            }
-            self.has_always_been_alone() && self.has_served_with(&caller).await
+            self.wait_while_alone(|status| status.applied >= last).await;
+            self.has_always_been_alone() && (is_own || self.has_served_with(&caller).await)
         };
         if tokio::time::timeout(self.timeouts.read_timeout, confirming).await != Ok(true) {
             return false;
@@ -53,6 +56,12 @@ impl PeerContext {
         self.recovery
             .stop(other.remember(self.peer_incarnations.dir()));
         true
+    }
+
+    async fn wait_while_alone(&self, until: impl Fn(Status) -> bool) {
+        while self.has_always_been_alone() && !until(self.node.status()) {
+            tokio::time::sleep(APPLIED_POLL).await;
+        }
     }
 
     /// A member that was restored or forced into a cluster of one is alone by an operator's will.

@@ -32,8 +32,9 @@ use crate::{backoff, etcd, protocol, waiting};
 const STEP: Duration = Duration::from_millis(100);
 /// Steps within which every running member calls. etcd does so ten times a second.
 const STEPS_MIN: u128 = backoff::LONGEST.as_millis() / STEP.as_millis() + 1;
-/// Limit of steps while a caller has connected, and not yet said who it is.
-const STEPS_MAX: u128 = 70;
+/// Limit of steps while callers connect without saying who they are. The check of a certificate may
+/// have to pass over two dead name servers.
+const STEPS_MAX: u128 = 130;
 
 /// A member without data whose flags name no other one.
 #[derive(Debug, Clone)]
@@ -58,7 +59,8 @@ impl Founder {
         }
         // Each connection has a reference.
         let without_connections = Arc::strong_count(&answer);
-        for step in 1..=STEPS_MAX {
+        let mut quiet_steps = 0;
+        for _ in 0..STEPS_MAX {
             if let Ok(Some(Caller { cluster, urls, .. })) =
                 tokio::time::timeout(STEP, callers.recv()).await
             {
@@ -68,7 +70,10 @@ impl Founder {
                     has_data: false,
                 });
             }
-            if step >= STEPS_MIN && Arc::strong_count(&answer) <= without_connections {
+            // A caller that has given up on a slow connection needs time to call again.
+            let is_quiet = Arc::strong_count(&answer) <= without_connections;
+            quiet_steps = if is_quiet { quiet_steps + 1 } else { 0 };
+            if quiet_steps >= STEPS_MIN {
                 break;
             }
         }
@@ -141,6 +146,29 @@ mod tests {
             urls: MemberUrl::parse_list("http://m1:2380").unwrap(),
         };
         Some(founder.listen(vec![(listener.into(), None)]).await?.cluster)
+    }
+
+    #[tokio::test]
+    async fn a_caller_that_has_given_up_gets_another_chance() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let slow = TcpStream::connect(address).await.unwrap();
+        let calling = async {
+            tokio::time::sleep(15 * STEP).await;
+            drop(slow);
+            tokio::time::sleep(3 * STEP).await;
+            let mut stream = TcpStream::connect(address).await.unwrap();
+            let request =
+                b"GET /raft HTTP/1.1\r\nx-server-from: 2\r\nx-etcd-cluster-id: ab\r\n\r\n";
+            stream.write_all(request).await.unwrap();
+            stream
+        };
+        let founder = Founder {
+            local: MemberId(1),
+            urls: Vec::new(),
+        };
+        let (found, _open) = tokio::join!(founder.listen(vec![(listener.into(), None)]), calling);
+        assert!(found.is_some());
     }
 
     #[tokio::test]
