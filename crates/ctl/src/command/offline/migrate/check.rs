@@ -35,6 +35,9 @@ pub(super) async fn run(args: &Migrate, session: &mut Session<'_, '_>) -> Result
     }
     match findings.problems.len() {
         0 => Ok(()),
+        _ if steps::of(&survey).is_empty() => Err(Error::Failed(
+            "this cluster cannot go back to etcd yet".to_owned(),
+        )),
         _ => Err(Error::Failed(
             "this cluster cannot move to ferrod yet".to_owned(),
         )),
@@ -57,6 +60,9 @@ fn report(survey: &Survey, findings: &Findings) -> Vec<String> {
     lines.extend(survey.members.iter().map(|member| describe(member, survey)));
     if let Some(bytes) = survey.converted_bytes() {
         lines.push(format!("  The data take {} in ferrod.", format_size(bytes)));
+    }
+    if let Some(Ok(bytes)) = survey.bytes_in_etcd {
+        lines.push(format!("  The data take {} in etcd.", format_size(bytes)));
     }
     for (heading, items) in [
         ("Problems:", &findings.problems),
