@@ -4,6 +4,7 @@ mod bad_input;
 mod differences;
 mod replacement;
 mod requests;
+mod waits;
 
 use std::path::{Path, PathBuf};
 
@@ -38,6 +39,10 @@ pub enum Scenario {
     Requests,
     /// The first proposal of a ferrod that restarts reaches an etcd that leads.
     Restarts,
+    /// No proposal waits for its timeout after a conversion, or when an etcd stops leading.
+    Move,
+    /// The renewal of an expired lease holds up no other, whichever kind leads.
+    ExpiredLease,
     /// A ferrod with other keys does not begin to serve.
     OtherKeys,
     /// The comparison neither stalls an etcd that leads, nor believes one that is compacting.
@@ -102,6 +107,8 @@ pub fn run(options: &Options) -> Result<()> {
             Scenario::Versions => replacement::versions(&programs, folder).await,
             Scenario::Requests => requests::at_each_member(&programs, folder).await,
             Scenario::Restarts => requests::after_restarts(&programs, folder).await,
+            Scenario::Move => waits::during_a_move(&programs, folder).await,
+            Scenario::ExpiredLease => waits::behind_an_expired_lease(&programs, folder).await,
             Scenario::OtherKeys => differences::keys(&programs, folder).await,
             Scenario::EqualKeys => differences::equal_keys(&programs, folder).await,
             Scenario::DifferingEtcds => differences::among_etcds(&programs, folder).await,

@@ -1,5 +1,6 @@
 //! Requests that a follower passes on to its leader, or that all members must understand.
 
+use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -89,6 +90,13 @@ async fn shows_the_programs(cluster: &Cluster) -> Result<()> {
         ];
         ensure!(words.iter().all(|words| said.contains(words)), "{said}");
     }
+    let mut etcdctl = Command::new(binaries::ferroctl()?);
+    let etcdctl = etcdctl.arg0("etcdctl").args(["--endpoints", &endpoint]);
+    let output = etcdctl.args(["member", "list"]).output()?;
+    ensure!(
+        output.status.success() && output.stderr.is_empty(),
+        "{output:?}"
+    );
     Ok(())
 }
 
