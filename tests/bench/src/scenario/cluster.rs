@@ -125,11 +125,11 @@ pub(crate) const CLUSTER: &[Scenario] = &[
     },
     Scenario {
         name: "from-etcd-rolling",
-        work: "all etcd members restart as this program, one at a time, beside 1000 puts/s",
+        work: "all etcd members restart as this program, the leader last, with 500 puts/s at each that has restarted",
         keys: 0,
         value_len: 256,
         kind: Kind::RolledFromEtcd,
-        demands: &[("longest wait", at_most(1.0, 0.2))],
+        demands: &[("longest wait of all moves", below(1000.0, 200.0))],
     },
     Scenario {
         name: "from-etcd-start",
@@ -137,7 +137,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         keys: 0,
         value_len: 10 << 10,
         kind: Kind::ConvertedFromEtcd,
-        demands: &[("start to first read", at_most(3.0, 1.0))],
+        demands: &[("start to first read", at_most(1.3, 0.7))],
     },
     Scenario {
         name: "beside-two-etcds",

@@ -26,17 +26,20 @@ const LARGE_KEYS: u64 = 200_000;
 /// etcd sends `too many requests` without a code.
 const TOO_MANY_REQUESTS: &str = r#"grpc_server_handled_total{grpc_code="Unknown",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}"#;
 
-/// Restarts all members, one after the other.
+/// Restarts all members, one after the other and the leader last. Each gets callers once it has
+/// restarted.
 pub(crate) async fn rolled(target: &mut Target) -> Result<Vec<Measure>> {
     let mut waits = Vec::new();
     for _ in 0..target.size.repeats.clamp(1, MOVES_MAX) {
         begin_with_etcd(target, KEYS, 256).await?;
-        let callers = MovingCallers::start(&target.cluster);
-        for member in target.cluster.members() {
-            tokio::time::sleep(CALM).await;
+        let leader = target.cluster.leader().await?;
+        let followers = target.cluster.members().filter(|member| *member != leader);
+        let mut callers = MovingCallers::default();
+        for member in followers.chain([leader]) {
             restart(target, member).await?;
+            callers.add(CALLERS / 2, vec![target.cluster.setup(member).endpoint()]);
+            tokio::time::sleep(CALM).await;
         }
-        tokio::time::sleep(CALM).await;
         waits.push(callers.finish().await?.as_secs_f64() * 1e3);
     }
     waits.sort_by(f64::total_cmp);
@@ -57,7 +60,9 @@ pub(crate) async fn converted(target: &mut Target) -> Result<Vec<Measure>> {
         .data_dir()
         .join("member/snap/db");
     let bytes = std::fs::metadata(database)?.len();
-    let callers = MovingCallers::start(&target.cluster);
+    let endpoint = |member| target.cluster.setup(member).endpoint();
+    let mut callers = MovingCallers::default();
+    callers.add(CALLERS, target.cluster.members().map(endpoint).collect());
     tokio::time::sleep(CALM).await;
     let took = restart(target, member).await?;
     callers.finish().await?;
@@ -117,8 +122,9 @@ async fn restart(target: &mut Target, member: usize) -> Result<Duration> {
     Ok(now() - began)
 }
 
-/// Callers that know all endpoints. Each stays with a member until a put fails, and then repeats it at
-/// the next one.
+/// Each caller stays with an endpoint until a put fails, and then repeats it at the next one that it
+/// knows.
+#[derive(Default)]
 struct MovingCallers {
     running: Running,
     is_stopped: Rc<Cell<bool>>,
@@ -127,24 +133,13 @@ struct MovingCallers {
 }
 
 impl MovingCallers {
-    fn start(cluster: &Cluster) -> MovingCallers {
-        let endpoints = cluster
-            .members()
-            .map(|member| cluster.setup(member).endpoint());
-        let mut endpoints: Vec<String> = endpoints.collect();
-        let mut callers = MovingCallers {
-            running: Running::new(),
-            is_stopped: Rc::default(),
-            longest_wait: Rc::default(),
-        };
-        for caller in 0..CALLERS {
+    fn add(&mut self, count: u32, mut endpoints: Vec<String>) {
+        for caller in 0..count {
             endpoints.rotate_left(1);
-            let shared = (callers.is_stopped.clone(), callers.longest_wait.clone());
-            callers
-                .running
-                .spawn_local(call(caller, endpoints.clone(), shared));
+            let shared = (self.is_stopped.clone(), self.longest_wait.clone());
+            self.running
+                .spawn_local(call(caller * CALLERS / count, endpoints.clone(), shared));
         }
-        callers
     }
 
     async fn finish(self) -> Result<Duration> {
