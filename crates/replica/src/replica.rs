@@ -345,7 +345,7 @@ impl Replica {
         // Rows that could fill the memory were published with earlier steps.
         self.parts.store.keyspace().wait_for_room()?;
         let views = self.parts.store.keyspace().views();
-        let stored_bytes = views.sizes_for_quota(self.parts.quota.bytes)?.used_bytes;
+        let stored_bytes = views.lasting_bytes(self.parts.quota.bytes)?;
         let mut batch = BatchResults {
             stored_bytes,
             answers: Vec::with_capacity(entries.len()),
@@ -485,18 +485,18 @@ impl Replica {
                     .observe(ttl.seconds() as f64);
             }
             Some(Effect::Revoked(_)) => self.parts.metrics.lease.revoked_total.inc(),
-            Some(Effect::AlarmRaised(alarm)) => self.count_alarm(alarm, 1),
-            Some(Effect::AlarmCleared(alarm)) => self.count_alarm(alarm, -1),
+            Some(Effect::AlarmRaised(alarm) | Effect::AlarmCleared(alarm)) => {
+                self.add_series(alarm)
+            }
             Some(Effect::Checkpointed(_) | Effect::Cluster | Effect::Auth(_)) | None => {}
         }
     }
 
-    /// As in etcd, an alarm that is raised again counts again, and alarms from before the start do
-    /// not count.
-    fn count_alarm(&self, alarm: &AlarmMember, change: i64) {
+    /// As in etcd, even a short alarm leaves a series. Each scrape sets its value from the state.
+    fn add_series(&self, alarm: &AlarmMember) {
         let member = MemberId(alarm.member_id).to_string();
         let server = &self.parts.metrics.server;
-        server.add_alarm(&member, &Alarms::name(alarm), change);
+        server.add_alarm(&member, &Alarms::name(alarm), 0);
     }
 
     fn report_duration(&self, took: Duration, entries: usize) {
