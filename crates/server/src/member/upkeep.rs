@@ -27,6 +27,8 @@ use ferrod_grpc::internal::{SpanQueue, export_spans};
 
 /// Precision of the timeouts of requests.
 const WAIT_TICK: Duration = Duration::from_millis(100);
+/// Interval of looking for alarms of removed members.
+const ALARMS_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval of looking at the number of open files, as in etcd.
 const DESCRIPTORS_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
@@ -52,6 +54,7 @@ pub(super) fn start(
     let mut tasks = JoinSet::new();
     tasks.spawn(end_waits(engine.clone()).boxed());
     tasks.spawn(leases::expire(engine.clone()).boxed());
+    tasks.spawn(disarm_removed_members(engine.clone()).boxed());
     tasks.spawn(watch_descriptors().boxed());
     tasks.spawn(forward_renewals(engine.clone(), inboxes.renewals).boxed());
     tasks.spawn(
@@ -93,6 +96,14 @@ async fn watch_descriptors() {
         if used >= limit / 10 * 8 {
             tracing::warn!(used, limit, "80% of file descriptors are used");
         }
+    }
+}
+
+async fn disarm_removed_members(engine: Arc<Engine>) {
+    let completions = Arc::new(CompletionQueue::default());
+    loop {
+        tokio::time::sleep(ALARMS_INTERVAL).await;
+        engine.disarm_removed_members(&completions).await;
     }
 }
 
