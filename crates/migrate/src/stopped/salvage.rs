@@ -1,7 +1,9 @@
 //! The last resort: a backup of all that can be read of a member that is refused everywhere else.
 //!
-//! The result is the database with the entries that continue it, up to the first one that is lost.
+//! The result is the database with the entries that continue it, up to the first one that is lost. A
+//! damaged database is rebuilt from the log if that is whole, and otherwise loses its damaged rows.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -10,12 +12,15 @@ use ferrod_datadir::{
 };
 use ferrod_env::RealDisk;
 use ferrod_logging::error_chain;
-use ferrod_mvcc::backend::Lmdb;
+use ferrod_mvcc::backend::{Backend as _, Lmdb, Op, WriteBatch};
+use ferrod_mvcc::{Bucket, KeySpace, KeySpaceOptions};
+use ferrod_proto::leasepb::Lease;
 use ferrod_raftlog::StartingPoint;
 use ferrod_raftlog::internal::LogRemains;
 use ferrod_recovery::internal::{Permission, Purpose};
 use ferrod_recovery::{Origin, RecoveryMarker, ReplacementMarker};
 use ferrod_store::internal::OfflineStore;
+use prost::Message as _;
 
 use super::{CopiedMember, folder_in, lock};
 use crate::error::Error;
@@ -83,9 +88,17 @@ fn read(
     let log = LogRemains::read(&RealDisk, wal_dir).map_err(Error::storage)?;
     let folder = folder_in(scratch)?;
     let mut offline = match open_store(backend_dir, Some(folder.path()), log.snapshot.as_ref()) {
-        Err(Error::Damaged(cause)) if can_rebuild(&log, member_dir) => {
-            warnings.push(format!("the state is rebuilt from the log: {cause}"));
-            empty_store(&folder.path().join("rebuilt"))?
+        Err(Error::Damaged(cause)) => {
+            let new = Lmdb::open(&folder.path().join("new"), tool_backend_options());
+            let new = Arc::new(new.map_err(Error::storage)?);
+            if can_rebuild(&log, member_dir) {
+                warnings.push(format!("the state is rebuilt from the log: {cause}"));
+            } else {
+                warnings.push(cause);
+                copy_intact_rows(backend_dir, &new, &mut warnings)?;
+                grant_missing_leases(&new, &mut warnings).map_err(Error::storage)?;
+            }
+            OfflineStore::open(new).map_err(Error::storage)?
         }
         opened => opened?,
     };
@@ -114,10 +127,63 @@ fn read(
 fn can_rebuild(log: &LogRemains, member_dir: &Path) -> bool {
     let origin = StateFile::named(layout::ORIGIN).read(member_dir);
     matches!(origin, Ok(Contents::Valid(Origin::Empty)))
-        && !log.continuing(&StartingPoint::default()).is_empty()
+        && log
+            .continuing(&StartingPoint::default())
+            .last()
+            .is_some_and(|entry| entry.index == log.last())
 }
 
-fn empty_store(dir: &Path) -> Result<OfflineStore, Error> {
-    let backend = Lmdb::open(dir, tool_backend_options()).map_err(Error::storage)?;
-    OfflineStore::open(Arc::new(backend)).map_err(Error::storage)
+fn copy_intact_rows(damaged: &Path, new: &Lmdb, warnings: &mut Vec<String>) -> Result<(), Error> {
+    for (bucket, count) in new.copy_intact_rows(damaged).map_err(Error::storage)? {
+        let effect = match bucket {
+            Bucket::Meta => {
+                let text = format!("{} has lost its position in the log", damaged.display());
+                return Err(Error::Damaged(text));
+            }
+            Bucket::Key => {
+                ", so keys may be missing, have older values, or be back after a deletion"
+            }
+            Bucket::Auth => ", so authentication may be disabled",
+            _ => "",
+        };
+        warnings.push(format!(
+            "the bucket {} has lost {count} of its rows{effect}",
+            bucket.name()
+        ));
+    }
+    Ok(())
+}
+
+/// Keeps the keys whose leases are gone, as a restore does.
+fn grant_missing_leases(
+    new: &Arc<Lmdb>,
+    warnings: &mut Vec<String>,
+) -> Result<(), ferrod_mvcc::Error> {
+    /// etcd's limit.
+    const TTL_MAX: i64 = 9_000_000_000;
+    let (mut attached, mut ops) = (BTreeSet::new(), Vec::new());
+    drop(KeySpace::open(
+        new.clone(),
+        KeySpaceOptions::default(),
+        &mut |found| {
+            attached.insert(found.lease);
+        },
+    )?);
+    for id in attached {
+        let (bucket, key) = (Bucket::Lease, id.to_be_bytes().to_vec());
+        if new.read_txn()?.get(bucket, &key)?.is_none() {
+            warnings.push(format!(
+                "lease {id:016x} is granted again for 285 years: revoke it if its keys should end"
+            ));
+            let value = Lease {
+                id,
+                ttl: TTL_MAX,
+                remaining_ttl: 0,
+            }
+            .encode_to_vec()
+            .into();
+            ops.push(Op::Put { bucket, key, value });
+        }
+    }
+    new.commit(&WriteBatch { ops })
 }

@@ -27,6 +27,7 @@ mod receive;
 mod recover;
 mod room;
 mod row;
+mod salvage;
 mod side_files;
 mod verify;
 mod walk;

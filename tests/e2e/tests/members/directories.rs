@@ -87,16 +87,25 @@ fn salvages(member: &Setup, said: &str, keys: &[&str]) -> Result<String> {
     Ok(text(&output))
 }
 
-/// Overwrites two bytes of a value in the log.
+/// Overwrites two bytes wherever a file has this value. Returns whether it had.
+fn damage(file: &Path, value: &[u8]) -> Result<bool> {
+    let mut bytes = fs::read(file)?;
+    let places: Vec<_> = (0..bytes.len())
+        .filter(|at| bytes[*at..].starts_with(value))
+        .collect();
+    for at in &places {
+        bytes[*at..at + 2]
+            .iter_mut()
+            .for_each(|byte| *byte = !*byte);
+    }
+    fs::write(file, bytes)?;
+    Ok(!places.is_empty())
+}
+
 fn damage_log(member: &Setup, value: &str) -> Result<()> {
     for segment in files(&member_dir(member).join("wal"), ".wal")? {
-        let mut bytes = fs::read(&segment)?;
-        if let Some(at) = bytes
-            .windows(value.len())
-            .position(|found| found == value.as_bytes())
-        {
-            bytes[at..at + 2].copy_from_slice(b"XX");
-            return Ok(fs::write(segment, bytes)?);
+        if damage(&segment, value.as_bytes())? {
+            return Ok(());
         }
     }
     anyhow::bail!("{value} is not in the log")
@@ -211,6 +220,36 @@ fn an_only_member_with_a_damaged_or_missing_log_is_salvaged() -> Result<()> {
         fs::remove_dir_all(wal)?;
         let said = refusal(&member, "the log is missing").await?;
         salvages(&member, &said, &["key"]).map(drop)
+    })
+}
+
+#[test]
+fn a_database_that_no_log_can_rebuild_loses_only_its_damaged_rows() -> Result<()> {
+    run_test(async |folder| {
+        let mut cluster = with_a_key(folder, 1).await?;
+        let (member, backup) = (cluster.setup(0).clone(), folder.join("backup.db"));
+        let granted = ctl(&member, &["lease", "grant", "600"])?;
+        let lease = granted.split(' ').nth(1).context("the id of the lease")?;
+        ctl(
+            &member,
+            &["put", "leased", &"long".repeat(5000), "--lease", lease],
+        )?;
+        ctl(&member, &["snapshot", "save", &backup.to_string_lossy()])?;
+        cluster.stop(0).await?;
+        fs::remove_dir_all(member.data_dir())?;
+        restore(FERROCTL.as_ref(), &backup, &member)?;
+        let file = data_file(&member)?;
+        ensure!(
+            damage(&file, b"first value")?
+                && damage(&file, &u64::from_str_radix(lease, 16)?.to_be_bytes())?
+        );
+        let said = refusal(&member, "cannot get them from peers").await?;
+        let report = salvages(&member, &said, &["leased"])?;
+        ensure!(
+            report.contains("key has lost 1 of") && report.contains(lease),
+            "{report}"
+        );
+        Ok(())
     })
 }
 

@@ -75,6 +75,34 @@ pub(super) fn check(data: &Path, age: Age) -> Result<Checked, Error> {
     check().map_err(at::<PageDamage>("check data file", data))
 }
 
+/// Visits each row that can be reached and has the right checksum. Returns how many others there were,
+/// for the buckets that had any.
+pub(super) fn visit_intact(
+    data: &Path,
+    mut visit: impl FnMut(Bucket, &[u8], &[u8]) -> Result<(), Error>,
+) -> Result<Vec<(Bucket, u64)>, Error> {
+    let open = || {
+        let file = File::open(data)?;
+        let meta = Meta::read(&file, Age::Newest)?;
+        let mut trees = Trees::new(file, &meta)?;
+        Ok((walk_buckets(&mut trees, &meta)?, trees))
+    };
+    let (buckets, mut trees) = open().map_err(at::<PageDamage>("read data file", data))?;
+    let mut lost = Vec::new();
+    for (bucket, tree) in Bucket::ALL.into_iter().zip(&buckets) {
+        let mut missing = tree.entries;
+        trees.walk_readable(tree.root, tree.depth, &mut |key, sealed| {
+            let Ok(value) = row::open(bucket, key, sealed) else {
+                return Ok(());
+            };
+            missing = missing.saturating_sub(1);
+            visit(bucket, key, value)
+        })?;
+        lost.extend((missing > 0).then_some((bucket, missing)));
+    }
+    Ok(lost)
+}
+
 /// Checks what an interrupted write at the end of a commit may have damaged: the newest meta page,
 /// and whether the trees that it names belong together.
 ///

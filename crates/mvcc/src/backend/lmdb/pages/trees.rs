@@ -89,6 +89,44 @@ impl Trees {
         Ok(())
     }
 
+    /// Visits the keys and data below a page, and skips all that cannot be read. Only `visit` fails.
+    pub(super) fn walk_readable<E>(
+        &mut self,
+        number: u64,
+        depth: u16,
+        visit: &mut impl FnMut(&[u8], &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let Ok(page) = self.page(number) else {
+            return Ok(());
+        };
+        let Ok(kind) = page.kind() else {
+            return Ok(());
+        };
+        for idx in 0..page.len() {
+            match (&kind, depth) {
+                (PageKind::Branch, 2..=DEPTH_MAX) => {
+                    let Ok((_, child)) = page.branch_node(idx) else {
+                        continue;
+                    };
+                    self.walk_readable(child, depth - 1, visit)?;
+                }
+                (PageKind::Leaf, 1) => {
+                    let Ok(node) = page.leaf_node(idx) else {
+                        continue;
+                    };
+                    let large = node
+                        .overflow_page()
+                        .map(|first| self.overflow(first?, node.data_len, &mut Tree::default()));
+                    if let Ok(large) = large.transpose() {
+                        visit(node.key, large.as_deref().unwrap_or(node.data))?;
+                    }
+                }
+                _ => break,
+            }
+        }
+        Ok(())
+    }
+
     /// Checks the root of a tree, but nothing below it.
     pub(super) fn root(&mut self, tree: &Tree) -> Result<(), PageDamage> {
         if (tree.root, tree.depth) == (NO_PAGE, 0) {
@@ -147,7 +185,7 @@ impl Trees {
         let data = match node.overflow_page() {
             None => node.data,
             Some(overflow) => {
-                large = self.overflow(overflow?, node.data_len, walk)?;
+                large = self.overflow(overflow?, node.data_len, &mut walk.seen)?;
                 &large
             }
         };
@@ -168,7 +206,7 @@ impl Trees {
         &mut self,
         number: u64,
         len: usize,
-        walk: &mut Walk<'_>,
+        seen: &mut Tree,
     ) -> Result<Vec<u8>, PageDamage> {
         let first = self.page(number)?;
         let pages = first.overflow_pages()?;
@@ -183,7 +221,7 @@ impl Trees {
                 reason: "value is cut",
             });
         }
-        walk.seen.overflow_pages += pages;
+        seen.overflow_pages += pages;
         let mut data = vec![0; len];
         let start = number * self.page_bytes as u64 + page::HEADER_BYTES as u64;
         self.file.read_exact_at(&mut data, start)?;
