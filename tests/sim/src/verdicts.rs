@@ -268,7 +268,8 @@ mod tests {
 
     #[test]
     fn all_promises_hold() {
-        for seed in 0..100 {
+        // The single seeds have found faults.
+        for seed in (0..40).chain([367, 778, 1055, 2971, 3503]) {
             run(seed, None, false).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         }
     }

@@ -60,7 +60,11 @@ impl Referee {
             .ids()
             .all(|id| situation.is_etcd(id) || has_answered(id));
         self.has_matched_majority |= is_right && round.is_proof();
-        self.admission.has_equal_summaries = is_right && (round.is_proof() || has_all);
+        // Neither etcds nor fenced members have summaries, so these may never find a majority. The keys decide.
+        let is_moot = situation.is_mixed()
+            && (is_right || standing == Standing::Disputed)
+            && round.answers.keys().copied().all(has_answered);
+        self.admission.has_equal_summaries = is_moot || (is_right && (round.is_proof() || has_all));
         // An alarm that was disarmed is not raised again for the same entry.
         let is_known = standing == Standing::Disputed && index <= self.agenda.summarised;
         let is_settled = match is_right {
