@@ -44,13 +44,6 @@ impl MemberOpener<'_> {
                 Contents::Missing => return Ok(()),
                 Contents::Damaged => return Ok(self.compare_again()?),
             };
-        if self.config.cluster.force_new {
-            return Err(Error::Start(format!(
-                "--force-new-cluster cannot be used with a member whose data are wrong: {}; if no other member is left, remove {}",
-                marker.reason,
-                path.display()
-            )).into());
-        }
         tracing::error!(
             reason = marker.reason,
             "this member is recovering: its data are wrong, so it gets them from its peers"
@@ -63,9 +56,8 @@ impl MemberOpener<'_> {
             if round.is_multiple_of(ROUNDS_PER_LOG_LINE) {
                 tracing::warn!(
                     reason,
-                    path = %path.display(),
-                    "cannot get the state of another member yet; start one that has the right state. If they are lost for good, stop \
-                     this member, remove this file, and move a new db.damaged-N beside it back to db"
+                    advice = self.config.directories().last_resort(),
+                    "cannot get the state of another member yet; start one that has the right state"
                 );
             }
             tokio::time::sleep(ROUND_PAUSE).await;
