@@ -6,6 +6,7 @@ use ferrod_proto::peer::Hello;
 #[derive(Debug, Clone)]
 pub(crate) struct Caller {
     pub(crate) cluster: u64,
+    pub(crate) from: u64,
     /// The member that it expects here, if it says so.
     pub(crate) to: Option<u64>,
     /// Its own peer URLs.
@@ -16,6 +17,7 @@ impl From<&Hello> for Caller {
     fn from(hello: &Hello) -> Caller {
         Caller {
             cluster: hello.cluster,
+            from: hello.from,
             to: Some(hello.to),
             urls: hello.peer_urls.clone(),
         }

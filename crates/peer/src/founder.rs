@@ -33,7 +33,7 @@ impl PeerContext {
         // Only this member can have added such a caller, so its log must know it.
         let is_own =
             caller.cluster == self.cluster_id.0 && caller.to.is_none_or(|to| to == self.local.0);
-        if !(is_own || is_young) || !self.has_always_been_alone() {
+        if !(is_own || is_young) || caller.from == self.local.0 || !self.has_always_been_alone() {
             return false;
         }
         let confirming = async {

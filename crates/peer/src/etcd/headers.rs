@@ -93,9 +93,9 @@ pub(super) fn urls(headers: &HeaderMap) -> Vec<String> {
 
 /// The member that has sent a request with these headers, if one has.
 pub(crate) fn caller(headers: &HeaderMap) -> Option<Caller> {
-    id(headers, &FROM)?;
     Some(Caller {
         cluster: id(headers, &CLUSTER)?,
+        from: id(headers, &FROM)?,
         to: id(headers, &TO),
         urls: urls(headers),
     })
