@@ -27,6 +27,7 @@ pub mod from_etcd;
 pub mod gateway;
 pub mod in_place;
 pub mod interop;
+pub mod joining;
 pub mod judges;
 pub mod kubernetes;
 pub mod large_responses;

@@ -9,8 +9,8 @@ use ferrod_tests::released;
 use ferrod_tests::{
     amplification, backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage,
     dashboard, differential, directories, discovery, drill, failover, from_etcd, gateway, in_place,
-    interop, judges, kubernetes, life_cycle, manual, members, mixed, neighbours, operation, pods,
-    proxies, same_log, script, tls, undo, upgrade, upkeep, users,
+    interop, joining, judges, kubernetes, life_cycle, manual, members, mixed, neighbours,
+    operation, pods, proxies, same_log, script, tls, undo, upgrade, upkeep, users,
 };
 
 /// Whole processes against real etcd and real clients.
@@ -56,6 +56,8 @@ enum Suite {
     Mixed(mixed::Options),
     /// Members whose files are damaged heal from the others
     Damage(damage::Options),
+    /// Members reach their cluster, and found no second one
+    Joining(joining::Options),
     /// The dashboard does in a real browser what people expect
     Dashboard(dashboard::Options),
     /// The leader is killed again and again, and clients at other members notice nothing but a
@@ -155,6 +157,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::Interop(options) => interop::run(&options),
         Suite::Judges(options) => judges::run(&options),
         Suite::Damage(options) => damage::run(&options),
+        Suite::Joining(options) => joining::run(&options),
         Suite::Dashboard(options) => dashboard::run(&options),
         Suite::Failover(options) => failover::run(&options),
         Suite::Resets(options) => failover::resets::run(&options),
