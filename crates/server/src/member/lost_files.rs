@@ -2,7 +2,8 @@
 //!
 //! It must not acknowledge writes that no start would find. But deleted files last only as long as the
 //! process, which may have the last copy. So it leaves a backup in the data directory, and keeps
-//! serving for as long as there is no place for one.
+//! serving for as long as there is no place for one. Files that were only moved are safe until others
+//! take their place, and a supervisor would answer an earlier stop with a new, empty member.
 
 use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::{self, Write as _};
@@ -19,6 +20,7 @@ use ferrod_mvcc::Views;
 use crate::error::Error;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+const CHECKS_PER_LOG_LINE: u32 = 20;
 /// Interval of looking for a place for the backup, if there is none.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -50,11 +52,22 @@ impl LostFiles {
 
     /// Waits until the member must stop, and can do so without a loss.
     pub(super) async fn noticed(&self) -> Displacement {
+        let mut vacant_checks = 0_u32;
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
             let Some(Some(found)) = self.off_thread(LostFiles::find).await else {
                 continue;
             };
+            if matches!(&found, Displacement::Moved(path) if !path.exists()) {
+                if vacant_checks.is_multiple_of(CHECKS_PER_LOG_LINE) {
+                    tracing::error!(
+                        reason = %found,
+                        "this member will stop when it needs a new file: move its files back, or stop it"
+                    );
+                }
+                vacant_checks = vacant_checks.wrapping_add(1);
+                continue;
+            }
             if let Displacement::Deleted(_) = found {
                 // The command that deletes may still be at work.
                 tokio::time::sleep(CHECK_INTERVAL).await;
@@ -75,11 +88,12 @@ impl LostFiles {
     /// Saves what would be lost, and returns why the member has stopped. Its threads must have ended.
     pub(super) fn conclude(&self, found: &Displacement) -> Error {
         let advice = match found {
-            Displacement::Moved(_) => {
+            Displacement::Moved(_) if layout::member_dir(&self.data_dir).exists() => {
                 "start it again with the directory that you want; the moved one has all its writes"
                     .to_owned()
             }
-            Displacement::Deleted(_) => match self.rescue() {
+            // The backup also keeps the next start from founding an empty cluster.
+            Displacement::Moved(_) | Displacement::Deleted(_) => match self.rescue() {
                 Ok((path, revision)) => format!(
                     "it has saved its data up to revision {revision} as {}. If the other members have a quorum, replace this one; \
                      otherwise use that file with `ferroctl snapshot restore`",
@@ -156,7 +170,7 @@ pub(super) fn refuse_founding(data_dir: &Path) -> Result<(), Error> {
     }) {
         None => Ok(()),
         Some(backup) => Err(Error::Start(format!(
-            "the files of this member were deleted while it ran, and {} has its data: use that file with \
+            "the files of this member were moved or deleted while it ran, and {} has its data: use that file with \
              `ferroctl snapshot restore`, or move it away to begin an empty cluster",
             backup.path().display()
         ))),

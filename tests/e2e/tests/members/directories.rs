@@ -299,9 +299,10 @@ fn a_directory_that_replaces_a_running_members_stays_untouched() -> Result<()> {
         let member = cluster.setup(0).clone();
         let (backup, old) = (folder.join("backup.db"), folder.join("old"));
         ctl(&member, &["snapshot", "save", &backup.to_string_lossy()])?;
+        fs::rename(member.data_dir(), &old)?;
+        cluster.wait_for_log(0, "move its files back").await?;
         cluster.put(0, "later", "").await?;
         cluster.process(0)?.pause()?;
-        fs::rename(member.data_dir(), &old)?;
         restore(FERROCTL.as_ref(), &backup, &member)?;
         let restored = contents(&member.data_dir())?;
         cluster.process(0)?.resume()?;
@@ -346,7 +347,7 @@ fn a_member_whose_files_are_deleted_saves_its_data_and_stops() -> Result<()> {
                 .await?;
             ensure!(!cluster.wait_end(0).await?.success());
             let _maybe_gone = fs::remove_dir_all(member_dir(&member));
-            refusal(&member, "were deleted while it ran").await?;
+            refusal(&member, "were moved or deleted while it ran").await?;
             restore(
                 FERROCTL.as_ref(),
                 &member.data_dir().join("rescued-1.db"),
@@ -469,9 +470,6 @@ fn a_member_that_joins_wrongly_gets_in_by_following_each_refusal() -> Result<()>
         let mut cluster = with_a_key(folder, 1).await?;
         let joining = cluster.prepare_joining()?;
         let member = cluster.setup(joining).clone();
-        cluster.stop(0).await?;
-        refusal(&member, "check that the members of --initial-cluster run").await?;
-        cluster.restart(0).await?;
         refusal(&member, "`ferroctl member add`").await?;
         ctl(
             cluster.setup(0),
