@@ -138,7 +138,7 @@ fn use_program(cluster: &mut Cluster, member: usize, program: &Program) {
 async fn keeps_out(cluster: &mut Cluster, old: &Program, new: &Program) -> Result<()> {
     cluster.stop(0).await?;
     let rolled_back = cluster.setup(0).clone().program(old.clone());
-    stops_and_touches_nothing(&rolled_back, "member/snap exists").await?;
+    stops_and_touches_nothing(&rolled_back, "member/snap/db exists").await?;
     cluster.restart(0).await?;
 
     let id = cluster.add(0, true).await?;
