@@ -124,7 +124,7 @@ spec:
               app.kubernetes.io/instance: ferrod
       containers:
         - name: ferrod
-          image: ferrod:0.1.0
+          image: ferrod:0.1.1
           imagePullPolicy: IfNotPresent
           command: [ferrod]
           args:

@@ -1,5 +1,7 @@
 //! Versions of etcd and of ferrod.
 
+use std::sync::OnceLock;
+
 /// The version of etcd that this server is compatible with. Clients choose features by it.
 pub const ETCD_VERSION: &str = "3.7.4";
 
@@ -23,11 +25,22 @@ pub fn report() -> String {
     )
 }
 
-/// The commit that this program was built from. Builds set the environment variable
-/// `FERROD_GIT_SHA` for it.
+/// The commit that this program was built from: that of the checkout, unless the build has set the
+/// environment variable `FERROD_GIT_SHA`.
 #[must_use]
 pub fn git_sha() -> &'static str {
-    option_env!("FERROD_GIT_SHA").unwrap_or("unknown")
+    let checkout = CHECKOUT.get().copied();
+    option_env!("FERROD_GIT_SHA")
+        .or(checkout)
+        .unwrap_or("unknown")
+}
+
+static CHECKOUT: OnceLock<&str> = OnceLock::new();
+
+/// Lets the program name the commit of its checkout, before it does anything else.
+#[doc(hidden)]
+pub fn set_checkout(commit: &'static str) {
+    CHECKOUT.get_or_init(|| commit);
 }
 
 /// The value in the place of etcd's version of Go.

@@ -18,6 +18,9 @@ const JOIN: JoinByDiscovery = |service, member, urls| {
 };
 
 fn main() -> ExitCode {
+    if let Some(commit) = option_env!("FERROD_CHECKOUT") {
+        ferrod_config::version::set_checkout(commit);
+    }
     if let Some(code) = ferrod_proxy::run(std::env::args_os()) {
         return code;
     }

@@ -121,3 +121,21 @@ fn two_members_of_three_continue_and_the_third_catches_up() {
     drop(second);
     assert_eq!(first.insist("GET", "after", ""), "2");
 }
+
+#[test]
+fn the_version_names_the_commit() {
+    let output = |program, args: &[&str]| {
+        let output = Command::new(program).args(args).output().ok()?;
+        output
+            .status
+            .success()
+            .then(|| String::from_utf8(output.stdout).unwrap())
+    };
+    let is_checkout = Path::new("../../.git").exists();
+    let head = output("git", &["rev-parse", "--short=8", "HEAD"]).filter(|_| is_checkout);
+    let commit = option_env!("FERROD_GIT_SHA")
+        .or(head.as_deref())
+        .unwrap_or("unknown");
+    let report = output(env!("CARGO_BIN_EXE_ferrod"), &["--version"]).unwrap();
+    assert!(report.contains(&format!("Git SHA: {commit}")), "{report}");
+}
