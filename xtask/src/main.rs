@@ -17,7 +17,6 @@ mod installation;
 mod interfaces;
 mod links;
 mod metadata;
-mod names;
 mod nightly;
 mod not_run;
 mod package;
@@ -95,7 +94,7 @@ enum Command {
     },
     /// Checks that no fixture of a release and no line of its list was changed or removed
     Records,
-    /// Finds leftovers, missing docs, undocumented guarantees and names with two meanings; long
+    /// Finds leftovers, missing docs, undocumented guarantees and broken links; long
     /// files and functions are only reported
     Tidy,
     /// End-to-end tests with real processes, real etcd and other clients

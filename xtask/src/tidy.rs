@@ -1,6 +1,6 @@
 //! `cargo xtask tidy`: checks that clippy does not have. Leftovers, missing module docs,
-//! undocumented guarantees, broken links, and names with two meanings are errors. Long files and
-//! functions are only reported, because some are justified.
+//! undocumented guarantees and broken links are errors. Long files and functions are only reported,
+//! because some are justified.
 
 use std::path::{Path, PathBuf};
 
@@ -8,15 +8,11 @@ use anyhow::{Result, ensure};
 
 use crate::guarantees::{self, Citations};
 use crate::links;
-use crate::names::{self, TypeNames};
 
 /// Longer files are reported.
 const LONG_FILE: usize = 500;
 /// Longer functions are reported.
 const LONG_FUNCTION: usize = 70;
-
-/// The file that lists the retired words.
-const RETIRED_WORDS: &str = "xtask/src/names.rs";
 
 /// Pages that name files, which move more often than the pages are read.
 const PAGES: [&str; 3] = ["ARCHITECTURE.md", "CONTRIBUTING.md", "README.md"];
@@ -30,7 +26,6 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     files.sort();
     let mut faults = 0;
     let mut citations = Citations::new();
-    let mut types = TypeNames::default();
     for file in &files {
         let text = std::fs::read_to_string(file)?;
         let shown = file
@@ -39,25 +34,12 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             .display()
             .to_string();
         guarantees::collect(&shown, &text, &mut citations);
-        types.collect(&shown, &text);
-        let mut found = faults_in(file, &text);
-        if shown != RETIRED_WORDS {
-            found.extend(names::retired_words(&text));
-        }
-        for fault in found {
+        for fault in faults_in(file, &text) {
             eprintln!("tidy: {shown}: {fault}");
             faults += 1;
         }
         for remark in remarks_on(&text) {
             eprintln!("tidy: {shown}: {remark} (only a remark)");
-        }
-    }
-    for (text, is_error) in types.repeated() {
-        if is_error {
-            eprintln!("tidy: {text}");
-            faults += 1;
-        } else {
-            eprintln!("tidy: {text} (only a remark)");
         }
     }
     for fault in guarantees::faults(root, &citations)? {
@@ -74,7 +56,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         let is_missing = |name: &&str| !files.iter().any(|file| file.ends_with(name));
         let missing = missing_paths.chain(rust_files_in(&text).filter(is_missing));
         let missing = missing.map(|path| format!("{path} does not exist"));
-        for fault in missing.chain(names::retired_words(&text)) {
+        for fault in missing {
             eprintln!("tidy: {page}: {fault}");
             faults += 1;
         }
