@@ -64,6 +64,9 @@ pub const DIFFERS: &str = "differs";
 /// In `member`: exists once the member knows that another cluster runs in its place.
 #[doc(hidden)]
 pub const OTHER_CLUSTER: &str = "other-cluster";
+/// In `member`: exists once the directory is known to be a copy of that of a running member.
+#[doc(hidden)]
+pub const COPY: &str = "copy";
 /// In `member`: the keys that are written through `/v2` and `/kv`.
 pub const HTTP_KEYS: &str = "http-keys";
 

@@ -110,6 +110,32 @@ impl PeerDialer {
             .await
     }
 
+    /// Whether this very member answers at a URL. It is sent an empty request, which it finds invalid,
+    /// while any other member refuses it as not its own.
+    #[doc(hidden)]
+    pub async fn is_member_at(
+        &self,
+        cluster: ClusterId,
+        member: MemberId,
+        url: &str,
+        timeout: Duration,
+    ) -> bool {
+        let request = PeerRequest {
+            cluster: cluster.0,
+            to: member.0,
+            content: None,
+        };
+        let calling = async {
+            call(
+                client_of(self.connect_for_requests(url, timeout).await?),
+                request,
+            )
+            .await
+        };
+        let answer = tokio::time::timeout(timeout, calling).await;
+        matches!(answer, Ok(Err(status)) if status.code() == tonic::Code::InvalidArgument)
+    }
+
     async fn request_within(
         &self,
         cluster: ClusterId,

@@ -20,6 +20,7 @@ mod service;
 mod signals;
 mod start_counter;
 mod supervisor;
+mod twin;
 mod upkeep;
 mod versions;
 
@@ -125,9 +126,16 @@ async fn live(
     let lost_files = LostFiles::new(&dir, &config.data_dir, opened.engine.views.clone());
     let held = held.insert(HeldDirectory::new(dir, &opened.engine.backend));
     release_memory();
-    if config.storage.lock_memory
-        && let Err(error) = memory::lock()
-    {
+    let may_begin = async {
+        if config.storage.lock_memory {
+            memory::lock()?;
+        }
+        match initialized {
+            true => twin::refuse(config, &opened).await,
+            false => Ok(()),
+        }
+    };
+    if let Err(error) = may_begin.await {
         held.is_closed = true;
         let _after_the_first = opened.close(None);
         return Err(error);

@@ -61,6 +61,11 @@ impl Opened {
         &self.peers.newcomer
     }
 
+    /// Whether entries that were committed before this start are still to be applied.
+    pub(in super::super) fn is_replaying(&self) -> bool {
+        self.engine.node.status().applied < self.peers.committed_at_start
+    }
+
     /// The commit index when the member started.
     pub(in super::super) fn committed_at_start(&self) -> LogIndex {
         self.peers.committed_at_start
