@@ -1,9 +1,9 @@
 //! Small durable files in a member's directory, with state that the member needs before it opens
 //! its log.
 //!
-//! The first line of the file `NAME` is `ferrod NAME 1 CRC`, with the CRC-32C of the rest of the
+//! The first line of the file `NAME` is `ferrod NAME VERSION CRC`, with the CRC-32C of the rest of the
 //! file in eight hex digits. A JSON value follows. A file is replaced as a whole, so after a crash
-//! it has the old contents or the new ones. A higher number than 1, or a value of another form with
+//! it has the old contents or the new ones. An unknown version, or a value of another form with
 //! the right checksum, is no damage: a newer version has written the file, so reading it fails.
 //!
 //! A member must be able to start on a full disk, because only then an administrator can free space
@@ -124,19 +124,28 @@ impl StateFile {
     fn encode<T: Serialize>(&self, value: &T) -> io::Result<Vec<u8>> {
         let body = serde_json::to_vec_pretty(value)?;
         let sum = crc32c::crc32c(&body);
-        let mut bytes = format!("ferrod {} 1 {sum:08x}\n", self.name).into_bytes();
+        let mut bytes =
+            format!("ferrod {} {} {sum:08x}\n", self.name, version_of(self.name)).into_bytes();
         bytes.extend(body);
         Ok(bytes)
     }
 
     /// The JSON text, if the first line and the checksum are right.
     fn body<'b>(&self, bytes: &'b [u8]) -> Option<&'b [u8]> {
-        let magic = format!("ferrod {} 1 ", self.name);
+        let magic = format!("ferrod {} {} ", self.name, version_of(self.name));
         let rest = bytes.strip_prefix(magic.as_bytes())?;
         let (sum, rest) = rest.split_at_checked(8)?;
         let body = rest.strip_prefix(b"\n")?;
         let sum = u32::from_str_radix(std::str::from_utf8(sum).ok()?, 16).ok()?;
         (crc32c::crc32c(body) == sum).then_some(body)
+    }
+}
+
+/// Earlier releases ignore an unknown file with version 1. They must not ignore a verdict.
+fn version_of(name: &str) -> u32 {
+    match name {
+        crate::layout::DIFFERS => 2,
+        _ => 1,
     }
 }
 
@@ -147,7 +156,7 @@ fn has_newer_version(name: &str, bytes: &[u8]) -> bool {
         let word = rest.split(u8::is_ascii_whitespace).next()?;
         std::str::from_utf8(word).ok()?.parse::<u32>().ok()
     };
-    version().is_some_and(|version| version > 1)
+    version().is_some_and(|version| version > version_of(name))
 }
 
 pub(crate) fn newer_version(path: &Path) -> io::Error {

@@ -1,6 +1,7 @@
 //! The file `differs`: the verdict that the state of this member is not that of the others.
 //!
-//! It is stored before it is acted on, and ends only with proof of equality or with new data.
+//! It is stored before it is acted on, and ends only with proof of equality or with new data. Its first
+//! version is 2, at which earlier releases refuse to start.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -66,10 +67,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn version_1_is_read_and_a_damaged_file_is_still_a_verdict() {
+    fn version_2_is_read_and_a_damaged_file_is_still_a_verdict() {
         let dir = tempfile::tempdir().unwrap();
         let dir = dir.path();
-        let stored = "ferrod differs 1 1cf23f0b\n{\"reason\":\"a hash\"}";
+        let stored = "ferrod differs 2 1cf23f0b\n{\"reason\":\"a hash\"}";
         std::fs::write(path(dir), stored).unwrap();
         assert_eq!(read(dir).unwrap().unwrap(), "a hash");
         std::fs::write(path(dir), "").unwrap();
