@@ -68,7 +68,25 @@ pub(super) fn check(dirs: &Directories, wal: &Path, backend: &Path) -> Result<()
     if dirs.wal_dir.is_some() && !has_lived(&member_dir, backend)? {
         return Err(refusal(dirs, wal, found, "new"));
     }
+    refuse_second_log(&member_dir, wal)?;
     adopt(&member_dir, found)
+}
+
+/// A restore without `--wal-dir` writes its log into the data directory. The log from before the
+/// restore would repeat all its writes on the restored data.
+fn refuse_second_log(member_dir: &Path, wal: &Path) -> Result<(), Error> {
+    let own = layout::wal_dir(member_dir, None);
+    let has_started = member_dir.join(layout::BOOTS).exists();
+    let has_own = matches!(ferrod_wal::exists(&RealDisk, &own), Ok(true));
+    if has_started || !has_own || own.canonicalize().ok() == wal.canonicalize().ok() {
+        return Ok(());
+    }
+    Err(Error::Unfit(format!(
+        "the restored data have their log in {}, but --wal-dir holds another log: move the files in {} aside, and move those \
+         of the restore there",
+        own.display(),
+        wal.display(),
+    )))
 }
 
 /// Records the member of the log, because the file is damaged, or the data are from a version

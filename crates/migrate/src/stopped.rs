@@ -106,7 +106,9 @@ impl CopiedMember {
         member_dir: &Path,
     ) -> Result<(), Error> {
         if entries.is_empty() && self.offline.store().applied().index == 0 {
-            return Err(Error::Damaged("the member has no data yet".to_owned()));
+            return Err(Error::Damaged(
+                "the member has no data yet, or its log is in another --wal-dir".to_owned(),
+            ));
         }
         let adopted =
             adopted_level(member_dir).map_err(|error| Error::file("open", member_dir, error))?;

@@ -197,12 +197,12 @@ impl PeerContext {
         }
     }
 
-    /// Refuses a caller that began with other data, if one of the two is new. Later an origin says
-    /// little: the member may have received the state of another one since.
+    /// Refuses a caller that began with other data, unless the two have worked together. Then an origin
+    /// says little: the member may have received the state of another one since.
     fn check_origin(&self, hello: &Hello) -> Result<(), Refusal> {
         let (own, theirs) = (self.newcomer.origin(), Origin::from_wire(hello.origin));
-        let is_first_meeting = hello.newcomer || self.newcomer.is_newcomer();
-        if !is_first_meeting || !own.contradicts(theirs) {
+        let has_newcomer = hello.newcomer || self.newcomer.is_newcomer();
+        if !own.contradicts(theirs) || (!has_newcomer && self.has_met(hello)) {
             return Ok(());
         }
         let (local, from) = (self.local, MemberId(hello.from));

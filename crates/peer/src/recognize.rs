@@ -39,6 +39,17 @@ impl fmt::Display for UnacceptedPeer {
 }
 
 impl PeerContext {
+    /// Whether a caller continues a start that this member has seen. One from the other side of a
+    /// restore may have the same ID, but does not. Members of older versions cannot tell.
+    pub(crate) fn has_met(&self, hello: &Hello) -> bool {
+        let claimed = hello.incarnation.clone().and_then(Incarnation::from_wire);
+        claimed.is_none_or(|claimed| {
+            let check = self.peer_incarnations.check(MemberId(hello.from), &claimed);
+            self.peer_incarnations.members().contains(&hello.from)
+                && !matches!(check, IncarnationCheck::Rollback(_))
+        })
+    }
+
     /// Checks the incarnation of a caller, and stores it if it is new.
     ///
     /// # Errors

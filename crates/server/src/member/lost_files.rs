@@ -87,8 +87,9 @@ impl LostFiles {
 
     /// Saves what would be lost, and returns why the member has stopped. Its threads must have ended.
     pub(super) fn conclude(&self, found: &Displacement) -> Error {
+        let has_data = layout::backend_dir(&layout::member_dir(&self.data_dir)).exists();
         let advice = match found {
-            Displacement::Moved(_) if layout::member_dir(&self.data_dir).exists() => {
+            Displacement::Moved(_) if has_data => {
                 "start it again with the directory that you want; the moved one has all its writes"
                     .to_owned()
             }

@@ -446,7 +446,7 @@ fn a_damaged_member_without_peers_names_the_salvage_and_can_be_replaced() -> Res
         cluster.stop(2).await?;
         ctl(cluster.setup(0), &["member", "remove", &format!("{id:x}")])?;
         damage_log(&member, "first value")?;
-        cluster.wait_in_step().await?;
+        cluster.get(1, "key").await?;
         cluster.kill_all()?;
         cluster.spawn(2)?;
         cluster.wait_for_log(2, "cannot recover yet").await?;
@@ -498,4 +498,100 @@ fn a_member_that_joins_wrongly_gets_in_by_following_each_refusal() -> Result<()>
         );
         cluster.restart(joining).await
     })
+}
+
+#[test]
+fn a_copy_of_a_running_member_does_not_take_its_place() {
+    const WORDS: &str = "is a copy of the directory of member";
+    run_test(async |folder| {
+        let mut cluster = with_a_key(folder, 3).await?;
+        let (real, twin) = (cluster.setup(0).clone(), cluster.setup(2).clone());
+        cluster.kill(2)?;
+        let own = folder.join("own");
+        fs::rename(member_dir(&twin), &own)?;
+        cluster.process(0)?.pause()?;
+        copy(&member_dir(&real), &member_dir(&twin))?;
+        cluster.process(0)?.resume()?;
+        refusal(&twin, WORDS).await?;
+        let mark = fs::read_to_string(member_dir(&twin).join("copy"))?;
+        ensure!(mark.starts_with("ferrod copy 1 "), "{mark}");
+
+        // A supervisor tries again just while the real member restarts.
+        cluster.kill(0)?;
+        refusal(&twin, WORDS).await?;
+        cluster.restart(0).await?;
+        cluster.put(0, "key", "second value").await?;
+
+        fs::remove_dir_all(member_dir(&twin))?;
+        fs::rename(own, member_dir(&twin))?;
+        cluster.restart(2).await?;
+        cluster.check_same_data().await
+    })
+    .unwrap();
+}
+
+#[test]
+fn a_member_from_before_a_restore_does_not_stop_the_restored_ones() {
+    run_test(async |folder| {
+        let mut cluster = with_a_key(folder, 3).await?;
+        let backup = folder.join("backup.db");
+        ctl(
+            cluster.setup(0),
+            &["snapshot", "save", &backup.to_string_lossy()],
+        )?;
+        cluster.put(0, "key", "an accident").await?;
+        cluster.kill_all()?;
+        for member in 0..2 {
+            fs::remove_dir_all(cluster.setup(member).data_dir())?;
+            restore(FERROCTL.as_ref(), &backup, cluster.setup(member))?;
+            cluster.spawn(member)?;
+        }
+        for member in 0..2 {
+            cluster.wait_ready(member).await?;
+        }
+        cluster.spawn(2)?;
+        for member in cluster.members() {
+            cluster
+                .wait_for_log(member, "the two began with different data")
+                .await?;
+        }
+        ensure!(cluster.get(1, "key").await? == Some("first value".into()));
+        cluster.put(0, "key", "second value").await.map(drop)
+    })
+    .unwrap();
+}
+
+#[test]
+fn the_log_from_before_a_restore_is_not_applied_to_it() {
+    run_test(async |folder| {
+        let (wal, backup) = (folder.join("wal"), folder.join("backup.db"));
+        let member = Setup::new(FERROD, folder)?.flag(format!("--wal-dir={}", wal.display()));
+        let running = member.start()?;
+        ctl(&member, &["put", "key", "value"])?;
+        ctl(&member, &["snapshot", "save", &backup.to_string_lossy()])?;
+        ctl(&member, &["del", "key"])?;
+        running.stop()?;
+        fs::remove_dir_all(member.data_dir())?;
+        restore(FERROCTL.as_ref(), &backup, &member)?;
+        refusal(&member, "but --wal-dir holds another log").await?;
+        fs::rename(&wal, folder.join("aside"))?;
+        fs::rename(member_dir(&member).join("wal"), &wal)?;
+        serves(&member, &["key"])
+    })
+    .unwrap();
+}
+
+#[test]
+fn an_empty_directory_in_the_place_of_a_running_members_is_not_served() {
+    run_test(async |folder| {
+        let mut cluster = with_a_key(folder, 1).await?;
+        let member = cluster.setup(0).clone();
+        fs::rename(member_dir(&member), folder.join("aside"))?;
+        fs::create_dir(member_dir(&member))?;
+        cluster.wait_end(0).await?;
+        refusal(&member, "were moved or deleted while it ran")
+            .await
+            .map(drop)
+    })
+    .unwrap();
 }
