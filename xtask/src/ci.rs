@@ -1,4 +1,4 @@
-//! `cargo xtask ci`: the tests that each change must pass. They take up to 35 minutes on two cores,
+//! `cargo xtask ci`: the tests that each change must pass. They take up to 45 minutes on two cores,
 //! without any cache.
 //!
 //! The workspace is compiled twice: once for the tests, the simulator and the end-to-end suites,
@@ -38,7 +38,7 @@ const SCENARIOS: [&str; 15] = [
 ];
 
 /// Arguments of `cargo xtask` that install the tools for these suites.
-const TOOLS: [&str; 8] = [
+const TOOLS: [&str; 9] = [
     "install",
     "etcd",
     "python",
@@ -47,6 +47,7 @@ const TOOLS: [&str; 8] = [
     "judge",
     "etcd-client",
     "browser",
+    "prometheus",
 ];
 
 /// Runs all suites, even if one fails, and prints their times. A suite that could not run is named,
@@ -83,6 +84,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             // The tools are installed by now.
             e2e("ferroctl on ferrod", &["ferroctl", "--only-on-ferrod"]),
             e2e("backups", &["backups"]),
+            e2e("mishaps", &["mishaps", "--seeds=3"]),
             Suite::new("packages", packages(root)),
         ],
         vec![

@@ -164,7 +164,12 @@ mod tests {
     fn the_plans_cover_all_possible_pairs() {
         let mut covered = BTreeSet::new();
         let operations: Vec<_> = Operation::all().collect();
+        let possible = operation::possible_pairs(&operations);
         for seed in 1..=80 {
+            // Without a pair to look for, each step searches all states.
+            if covered == possible {
+                break;
+            }
             assert!(operation::is_possible(&operation::plan(
                 &operations,
                 seed,
@@ -172,7 +177,7 @@ mod tests {
                 &mut covered
             )));
         }
-        assert_eq!(covered, operation::possible_pairs(&operations));
+        assert_eq!(covered, possible);
     }
 
     #[test]

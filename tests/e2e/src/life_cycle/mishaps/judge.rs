@@ -3,33 +3,75 @@
 use super::outcome::{Outcome, PHASES, Phases};
 use super::script::{Kind, Lineup, Members, Script};
 
-/// A case in which a ferrod member need not serve, though an etcd member does.
-struct Difference {
-    /// Its row in `docs/compatibility.md`, which has the reason.
-    #[cfg_attr(not(test), expect(dead_code, reason = "a test looks it up"))]
-    title: &'static str,
-    members: fn(&Script) -> Members,
-    /// Whether it holds after the mishaps, too.
-    lasts: bool,
+/// The deliberate differences, by their rows in `docs/compatibility.md`, which has the reasons.
+const DIFFERENCES: [(&str, Difference); 5] = [
+    (
+        "A member has lost its directory",
+        Difference::Absent(without_directory),
+    ),
+    (
+        "A directory is older than the others remember",
+        Difference::Absent(unable_to_recover),
+    ),
+    (
+        "etcd is started on ferrod's directory",
+        Difference::Absent(with_etcd_image),
+    ),
+    (
+        "A very deep transaction",
+        Difference::Refused("a transaction 1024 deep"),
+    ),
+    (
+        "A very long user or role name",
+        Difference::Refused("name of 32768 bytes"),
+    ),
+];
+
+enum Difference {
+    /// These ferrod members need not serve, though etcd members do.
+    Absent(fn(&Case<'_>) -> Members),
+    /// ferrod need not take the requests with these words.
+    Refused(&'static str),
 }
 
-const DIFFERENCES: [Difference; 3] = [
-    Difference {
-        title: "A member has lost its directory",
-        members: |script| script.struck_by(&[Kind::Wipe, Kind::WipeRunning]),
-        lasts: true,
-    },
-    Difference {
-        title: "A member has lost its directory",
-        members: |script| script.with_flag(&["data-dir", "wal-dir"]),
-        lasts: false,
-    },
-    Difference {
-        title: "etcd is started on the directory of ferrod",
-        members: |script| script.struck_by(&[Kind::EtcdImage]),
-        lasts: false,
-    },
-];
+/// One phase of one play.
+struct Case<'a> {
+    script: &'a Script,
+    lineup: Lineup,
+    is_over: bool,
+    /// Who served when all ran etcd.
+    serving: Members,
+}
+
+fn without_directory(case: &Case<'_>) -> Members {
+    let lost = case
+        .script
+        .struck_by(&[Kind::Wipe, Kind::WipeRunning, Kind::Copy]);
+    match case.is_over {
+        true => lost,
+        false => lost.with(case.script.with_flag(&["data-dir", "wal-dir"])),
+    }
+}
+
+/// A reverted member recovers only if all others are intact, run ferrod, and answer.
+fn unable_to_recover(case: &Case<'_>) -> Members {
+    let script = case.script;
+    let intact = case
+        .serving
+        .without(script.without_data())
+        .without(with_etcd_image(case));
+    match case.lineup == Lineup::Ferrod && intact.count() + 1 >= script.size {
+        true => Members::default(),
+        false => script.struck_by(&[Kind::Revert, Kind::RevertOlder]),
+    }
+}
+
+fn with_etcd_image(case: &Case<'_>) -> Members {
+    match case.is_over {
+        true => Members::default(),
+        false => case.script.struck_by(&[Kind::EtcdImage]),
+    }
+}
 
 /// The members that must serve, given what etcd has done.
 pub(super) fn expected(script: &Script, lineup: Lineup, etcd: &Outcome) -> Phases<Members> {
@@ -38,21 +80,44 @@ pub(super) fn expected(script: &Script, lineup: Lineup, etcd: &Outcome) -> Phase
     let moved = script.without_data().with(script.struck_by(&[Kind::Swap]));
     let by_chance = moved.without(ferrod);
     [0, 1].map(|phase| {
-        let differences = DIFFERENCES.iter().filter(|it| phase == 0 || it.lasts);
-        let mut excused: Members = differences
-            .flat_map(|it| (it.members)(script).iter())
-            .collect();
-        if phase == 0 && etcd.lacks_flag {
+        let case = Case {
+            script,
+            lineup,
+            is_over: phase == 1,
+            serving: etcd.serving[phase].among(script.all()),
+        };
+        let mut excused = Members::default();
+        for (_, difference) in DIFFERENCES {
+            if let Difference::Absent(members) = difference {
+                excused = excused.with(members(&case));
+            }
+        }
+        if !case.is_over && etcd.lacks_flag {
             // The value may be invalid.
             excused = excused.with(script.struck_by(&[Kind::Flag]));
         }
         let absent = excused.among(ferrod).with(by_chance);
-        let left = etcd.serving[phase].among(script.all()).without(absent);
+        let left = case.serving.without(absent);
         match absent.count() == 0 || script.is_majority(left) {
             true => left,
             false => Members::default(),
         }
     })
+}
+
+/// The expected members that do not serve. If only some members reach each other, an election decides
+/// which are left out, and so only their number counts.
+pub(super) fn missing(script: &Script, expected: Members, serving: Members) -> Members {
+    let is_enough = serving.among(script.all()).count() >= expected.count();
+    match is_enough && script.has(&[Kind::Swap, Kind::ClosedPort]) {
+        true => Members::default(),
+        false => expected.without(serving),
+    }
+}
+
+fn may_refuse(request: &str) -> bool {
+    let mut differences = DIFFERENCES.iter();
+    differences.any(|(_, it)| matches!(it, Difference::Refused(words) if request.contains(words)))
 }
 
 /// All that ferrod has done wrong in one play.
@@ -70,7 +135,7 @@ pub(super) fn faults(
     // An etcd member counts the size of its file, and its alarm stops all members.
     let is_stopped_by_etcd = seen.no_space.among(script.etcd(lineup)).count() > 0;
     for (phase, expected) in expected(script, lineup, etcd).into_iter().enumerate() {
-        let missing = expected.without(seen.serving[phase]).iter();
+        let missing = missing(script, expected, seen.serving[phase]).iter();
         for member in missing.filter(|_| !is_stopped_by_etcd) {
             let error = seen.errors[phase].get(&member).map_or("", String::as_str);
             let (member, when) = (member + 1, PHASES[phase]);
@@ -80,7 +145,9 @@ pub(super) fn faults(
         }
     }
     for (request, refusal) in &seen.requests {
-        if let (Some(refusal), Some(None)) = (refusal, etcd.requests.get(request)) {
+        if let (Some(refusal), Some(None)) = (refusal, etcd.requests.get(request))
+            && !may_refuse(request)
+        {
             faults.push(format!("etcd takes {request}, which is refused: {refusal}"));
         }
     }
@@ -154,6 +221,12 @@ mod tests {
             first_is_out,
             Some("member 1 does not serve after"),
         );
+        check(
+            "revert@1",
+            first_is_out,
+            Some("member 1 does not serve after"),
+        );
+        check("revert@12", first_is_out, None);
         check("wipe@23", first_is_out, None);
         check(
             "etcd-image@1",
@@ -185,12 +258,8 @@ mod tests {
     #[test]
     fn the_manual_has_each_difference() {
         let page = include_str!("../../../../../docs/compatibility.md");
-        for difference in DIFFERENCES {
-            assert!(
-                page.contains(&format!("| {} |", difference.title)),
-                "{}",
-                difference.title
-            );
+        for (title, _) in DIFFERENCES {
+            assert!(page.contains(&format!("| {title} |")), "{title}");
         }
     }
 }

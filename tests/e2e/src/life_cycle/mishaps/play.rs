@@ -15,6 +15,7 @@ use tokio::time::sleep;
 use super::alerts::{self, Monitor, SCRAPE_INTERVAL};
 use super::clients::{Clients, PAUSE, within_timeout};
 use super::data::Requests;
+use super::judge;
 use super::mishap::Mishaps;
 use super::outcome::{Outage, Outcome, Phases};
 use super::script::{Kind, Lineup, Members, Script};
@@ -190,7 +191,8 @@ impl Day<'_> {
                 }
             }
             checked = checked.among(self.clients.serving());
-            if checked.among(awaited) == awaited || now() - began > patience {
+            let missing = judge::missing(&self.play.script, awaited, checked);
+            if missing.count() == 0 || now() - began > patience {
                 return checked;
             }
             sleep(PAUSE).await;
