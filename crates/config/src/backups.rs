@@ -10,14 +10,18 @@ use crate::sources::FlagSettings;
 use crate::{StartError, backup_url};
 
 const INTERVAL_MIN: GoDuration = GoDuration::from_secs(1);
+const MAX_LAG_MIN: GoDuration = GoDuration::from_millis(500);
 const BUFFER_BYTES_MIN: u64 = 64 << 10;
 /// The flags that have no meaning without `--backup-url`.
-const OF_THE_BUCKET: [&str; 5] = [
+const OF_THE_BUCKET: [&str; 8] = [
     "backup-endpoint",
     "backup-ca-file",
     "backup-key-file",
     "backup-machine-credentials",
     "backup-buffer-bytes",
+    "backup-max-lag",
+    "backup-check-interval",
+    "backup-unencrypted",
 ];
 
 /// The backups that the server writes by itself.
@@ -48,6 +52,12 @@ pub struct ContinuousBackup {
     pub machine_credentials: bool,
     /// Maximum size of the log that is kept in memory.
     pub buffer_bytes: usize,
+    /// How far the log in the bucket may be behind, if the bucket answers promptly.
+    pub max_lag: Duration,
+    /// Time from one check of the files to the next.
+    pub check_interval: Duration,
+    /// Whether files without encryption may follow encrypted ones.
+    pub unencrypted: bool,
     /// Time from one full backup to the next.
     pub interval: Duration,
     /// Which full backups are kept.
@@ -101,6 +111,9 @@ pub(crate) fn parse_continuous(
     if settings.is_given("backup-key-file") && options.backup_key_file.is_empty() {
         return refuse("--backup-key-file is empty; omit it to turn encryption off".to_owned());
     }
+    if options.backup_unencrypted && !options.backup_key_file.is_empty() {
+        return refuse("--backup-unencrypted cannot be used with --backup-key-file".to_owned());
+    }
     if options.backup_buffer_bytes < BUFFER_BYTES_MIN {
         return refuse(format!(
             "--backup-buffer-bytes must be >={BUFFER_BYTES_MIN} (set to {})",
@@ -116,6 +129,13 @@ pub(crate) fn parse_continuous(
         key_file: given(&options.backup_key_file).map(PathBuf::from),
         machine_credentials: options.backup_machine_credentials,
         buffer_bytes: usize::try_from(options.backup_buffer_bytes).unwrap_or(usize::MAX),
+        max_lag: at_least("backup-max-lag", options.backup_max_lag, MAX_LAG_MIN)?,
+        check_interval: at_least(
+            "backup-check-interval",
+            options.backup_check_interval,
+            INTERVAL_MIN,
+        )?,
+        unencrypted: options.backup_unencrypted,
         interval,
         keep,
     }))
@@ -132,19 +152,21 @@ fn refuse_any(settings: &FlagSettings, flags: &[&str], needed: &str) -> Result<(
 
 /// The interval and the retention, which both kinds of backup share.
 fn parse_schedule(options: &Options) -> Result<(Duration, BackupRetention), StartError> {
-    if options.backup_interval < INTERVAL_MIN {
-        return refuse(format!(
-            "--backup-interval must be >={INTERVAL_MIN} (set to {})",
-            options.backup_interval
-        ));
-    }
+    let interval = at_least("backup-interval", options.backup_interval, INTERVAL_MIN)?;
     let Some(keep) = parse_retention(&options.backup_keep) else {
         return refuse(format!(
             "--backup-keep must be a number of files or a duration (set to {:?})",
             options.backup_keep
         ));
     };
-    Ok((options.backup_interval.to_std(), keep))
+    Ok((interval, keep))
+}
+
+fn at_least(flag: &str, value: GoDuration, min: GoDuration) -> Result<Duration, StartError> {
+    if value < min {
+        return refuse(format!("--{flag} must be >={min} (set to {value})"));
+    }
+    Ok(value.to_std())
 }
 
 fn parse_retention(text: &str) -> Option<BackupRetention> {
@@ -235,6 +257,9 @@ mod tests {
             key_file: None,
             machine_credentials: false,
             buffer_bytes: 32 << 20,
+            max_lag: Duration::from_secs(1),
+            check_interval: Duration::from_secs(60),
+            unencrypted: false,
             interval: Duration::from_secs(24 * 3600),
             keep: BackupRetention::Newest(3),
         };
@@ -272,6 +297,12 @@ mod tests {
                 "must be >=65536 (set to 65535)",
             ),
             ("--backup-interval=0s", "must be >=1s"),
+            ("--backup-max-lag=499ms", "must be >=500ms (set to 499ms)"),
+            ("--backup-check-interval=-1s", "must be >=1s"),
+            (
+                "--backup-unencrypted --backup-key-file=k",
+                "cannot be used with",
+            ),
             ("--backup-keep=x", "a number of files or a duration"),
             ("--backup-key-file=", "is empty"),
             ("--backup-url=/srv/b", "one of s3://, gs://, az://, file://"),

@@ -147,6 +147,12 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Allow the credentials of the machine, from the cloud's metadata service, to be used for the\nbucket. Requires --backup-url."),
     flag("backup-buffer-bytes", FlagGroup::Backups, Field::Unsigned(|o| &mut o.backup_buffer_bytes),
         "Maximum size of the log that each member keeps in memory for the bucket, in bytes; must be at\nleast 65536. If it overflows during an outage, a new full backup begins a new window.\nRequires --backup-url."),
+    flag("backup-max-lag", FlagGroup::Backups, Field::Duration(|o| &mut o.backup_max_lag),
+        "How far the log in the bucket may be behind; must be at least 500ms. A longer time needs fewer\nrequests, and loses more writes if all members are lost. Requires --backup-url."),
+    flag("backup-check-interval", FlagGroup::Backups, Field::Duration(|o| &mut o.backup_check_interval),
+        "Interval between the leader's checks that the bucket can be restored from; must be at least 1s.\nRequires --backup-url."),
+    flag("backup-unencrypted", FlagGroup::Backups, Field::Bool(|o| &mut o.backup_unencrypted),
+        "Write files without encryption even if the backup has been encrypted so far. Requires\n--backup-url."),
     // Security.
     flag("cert-file", FlagGroup::Security, Field::Text(|o| &mut o.client_tls.cert_file),
         "Path to the TLS certificate to present to clients.").key(&["client-transport-security", "cert-file"]),

@@ -48,6 +48,7 @@ discovery-user= discovery-password= discovery-srv= discovery-srv-name= discovery
 strict-reconfig-check=true max-cluster-level=0 max-cluster-version= pre-vote=true auto-compaction-mode=periodic auto-compaction-retention=0
 v2-deprecation=write-only backup-dir= backup-interval=24h0m0s backup-keep=7 backup-url= backup-endpoint=
 backup-ca-file= backup-key-file= backup-machine-credentials=false backup-buffer-bytes=33554432
+backup-max-lag=1s backup-check-interval=1m0s backup-unencrypted=false
 cert-file= key-file= client-cert-file= client-key-file=
 client-cert-auth=false client-crl-file= client-cert-allowed-hostname= trusted-ca-file=
 auto-tls=false peer-cert-file= peer-key-file= peer-client-cert-file= peer-client-key-file=

@@ -60,6 +60,9 @@ const LINES: &str = r#"
 --backup-ca-file=x --backup-url=s3://b
 --backup-key-file=x --backup-url=file:///b
 --backup-buffer-bytes=70000 --backup-url=file:///b
+--backup-max-lag=7s --backup-url=file:///b
+--backup-check-interval=7s --backup-url=file:///b
+--backup-unencrypted --backup-url=file:///b
 --cert-file=x
 --key-file=x
 --client-cert-file=x
