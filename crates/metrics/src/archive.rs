@@ -39,6 +39,14 @@ pub struct ArchiveMetrics {
     /// Time of the last error, in seconds since 1970. The caller of
     /// [`set_error`](ArchiveMetrics::set_error) sets it, because this crate has no clock.
     pub last_error_timestamp_seconds: IntGauge,
+    /// The value of `--backup-max-lag`.
+    pub max_lag_seconds: Gauge,
+    /// Time of the last check that found the current window restorable, or 0.
+    pub checked_timestamp_seconds: IntGauge,
+    /// Times that a file of the current window was found missing, damaged or unreadable.
+    pub defects_total: IntCounter,
+    /// Other histories with this cluster's ID under the same URL, among which a restore must choose.
+    pub other_lines: IntGauge,
     error: IntGaugeVec,
     last_error: Mutex<LastError>,
 }
@@ -112,6 +120,22 @@ impl ArchiveMetrics {
             last_error_timestamp_seconds: r.gauge(
                 "ferrod_backup_last_error_timestamp_seconds",
                 "Time of the continuous backup's last error, or 0.",
+            ),
+            max_lag_seconds: r.gauge_f64(
+                "ferrod_backup_max_lag_seconds",
+                "The value of --backup-max-lag.",
+            ),
+            checked_timestamp_seconds: r.gauge(
+                "ferrod_backup_checked_timestamp_seconds",
+                "Time of the last check that found the current window restorable, or 0.",
+            ),
+            defects_total: r.counter(
+                "ferrod_backup_defects_total",
+                "Times that a file of the current window was found missing, damaged or unreadable.",
+            ),
+            other_lines: r.gauge(
+                "ferrod_backup_other_lines",
+                "Other histories with this cluster's ID under the same URL, among which a restore must choose.",
             ),
             error,
             last_error: Mutex::default(),
