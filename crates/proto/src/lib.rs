@@ -55,6 +55,8 @@ packages! {
     peer = "ferrod.peer.v1.rs";
     /// Who fills a store, who calls it, and when it had which revision.
     usage = "ferrod.usage.v1.rs";
+    /// Requests for the continuous backup.
+    backup = "ferrod.backup.v1.rs";
     /// Spans for an OpenTelemetry collector.
     otlp = "opentelemetry.proto.collector.trace.v1.rs";
 }

@@ -14,12 +14,13 @@ use std::path::{Path, PathBuf};
 use protox::prost_reflect::DescriptorPool;
 
 /// Files that declare what ferrod serves, stores or sends; their imports come along.
-const ROOTS: [&str; 9] = [
+const ROOTS: [&str; 10] = [
     "etcd/api/etcdserverpb/raft_internal.proto",
     "etcd/api/etcdserverpb/rpc.proto",
     "etcd/api/leasepb/lease.proto",
     "etcd/api/v3electionpb/v3election.proto",
     "etcd/api/v3lockpb/v3lock.proto",
+    "ferrod/backup/v1/backup.proto",
     "ferrod/peer/v1/peer.proto",
     "ferrod/usage/v1/usage.proto",
     "grpc/health/v1/health.proto",
