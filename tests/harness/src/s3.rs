@@ -4,10 +4,16 @@
 //! [`Seaweed`] is the real SeaweedFS. Give a process that gets their `url()` their `env()` too, so
 //! that it looks for no other endpoint and no other credentials.
 
+mod faults;
+mod multipart;
 mod objects;
 mod seaweed;
 mod server;
+mod throttle;
 
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+pub use faults::{Fault, Network, Operation};
 pub use seaweed::Seaweed;
 pub use server::{Condition, Requests, S3Server};
 
@@ -36,4 +42,8 @@ fn env(endpoint: &str) -> Vec<(String, String)> {
     ];
     let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
     variables.map(owned).into()
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

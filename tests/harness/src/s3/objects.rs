@@ -1,8 +1,11 @@
 //! The objects of the small server. s3s-fs stores them as files; where it answers otherwise than S3,
-//! this module does.
+//! or too slowly for gigabytes, this module does.
 
-use std::io::{self, ErrorKind};
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind, Read as _, Seek as _};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use s3s::dto::{
     AbortMultipartUploadInput, AbortMultipartUploadOutput, CommonPrefix,
@@ -12,10 +15,11 @@ use s3s::dto::{
     HeadObjectOutput, ListObjectsV2Input, ListObjectsV2Output, Object, PutObjectInput,
     PutObjectOutput, UploadPartInput, UploadPartOutput,
 };
-use s3s::{S3, S3Error, S3Request, S3Response, S3Result, s3_error};
+use s3s::{Body, S3, S3Error, S3Request, S3Response, S3Result, s3_error};
 use s3s_fs::FileSystem;
 
-use super::BUCKET;
+use super::multipart::Multipart;
+use super::{BUCKET, lock};
 
 /// S3 returns no more keys in one response.
 const PAGE_MAX: i32 = 1000;
@@ -25,14 +29,26 @@ pub(super) struct Objects {
     files: FileSystem,
     /// The folder of the only bucket.
     folder: PathBuf,
+    root: PathBuf,
+    uploads_begun: AtomicU64,
+    pub(super) uploads: Uploads,
 }
+
+/// The unfinished uploads, by their ids.
+pub(super) type Uploads = Arc<Mutex<BTreeMap<String, Multipart>>>;
 
 impl Objects {
     pub(super) fn open(root: &Path) -> anyhow::Result<Objects> {
         let folder = root.join(BUCKET);
         std::fs::create_dir_all(&folder)?;
         let files = FileSystem::new(root).map_err(|error| anyhow::anyhow!("{error:?}"))?;
-        Ok(Objects { files, folder })
+        Ok(Objects {
+            files,
+            folder,
+            root: root.to_owned(),
+            uploads_begun: AtomicU64::new(0),
+            uploads: Uploads::default(),
+        })
     }
 
     /// Removing what is not there succeeds.
@@ -43,6 +59,11 @@ impl Objects {
             }
             _ => Ok(()),
         }
+    }
+
+    fn take_upload(&self, id: &str) -> S3Result<Multipart> {
+        let upload = lock(&self.uploads).remove(id);
+        upload.ok_or_else(|| s3_error!(NoSuchUpload))
     }
 
     fn path(&self, key: &str) -> S3Result<PathBuf> {
@@ -77,10 +98,26 @@ impl S3 for Objects {
         request: S3Request<GetObjectInput>,
     ) -> S3Result<S3Response<GetObjectOutput>> {
         check_bucket(&request.input.bucket)?;
-        if !self.path(&request.input.key)?.is_file() {
-            return Err(s3_error!(NoSuchKey));
-        }
-        self.files.get_object(request).await
+        let path = self.path(&request.input.key)?;
+        let file = std::fs::File::open(&path).ok().filter(|_| path.is_file());
+        let mut file = file.ok_or_else(|| s3_error!(NoSuchKey))?;
+        let metadata = file.metadata().map_err(S3Error::internal_error)?;
+        let length = metadata.len();
+        let asked = request.input.range.map(|range| range.check(length));
+        let asked = asked.transpose()?;
+        let range = asked.clone().unwrap_or(0..length);
+        let mut body = Vec::with_capacity((range.end - range.start) as usize);
+        file.seek(io::SeekFrom::Start(range.start))
+            .and_then(|_| file.take(range.end - range.start).read_to_end(&mut body))
+            .map_err(S3Error::internal_error)?;
+        Ok(S3Response::new(GetObjectOutput {
+            content_length: Some(body.len() as i64),
+            content_range: asked.map(|r| format!("bytes {}-{}/{length}", r.start, r.end - 1)),
+            body: Some(Body::from(body).into()),
+            last_modified: metadata.modified().ok().map(Into::into),
+            e_tag: Some(format!("\"{length}\"")),
+            ..GetObjectOutput::default()
+        }))
     }
 
     async fn head_object(
@@ -139,28 +176,59 @@ impl S3 for Objects {
         request: S3Request<CreateMultipartUploadInput>,
     ) -> S3Result<S3Response<CreateMultipartUploadOutput>> {
         check_bucket(&request.input.bucket)?;
-        self.files.create_multipart_upload(request).await
+        let upload = Multipart::begin(&self.root).map_err(S3Error::internal_error)?;
+        let id = self.uploads_begun.fetch_add(1, Ordering::Relaxed);
+        lock(&self.uploads).insert(id.to_string(), upload);
+        Ok(S3Response::new(CreateMultipartUploadOutput {
+            upload_id: Some(id.to_string()),
+            ..CreateMultipartUploadOutput::default()
+        }))
     }
 
     async fn upload_part(
         &self,
         request: S3Request<UploadPartInput>,
     ) -> S3Result<S3Response<UploadPartOutput>> {
-        self.files.upload_part(request).await
+        let input = request.input;
+        let number @ 1..=10_000 = input.part_number else {
+            return Err(s3_error!(InvalidArgument));
+        };
+        let mut body = input.body.map_or_else(Body::empty, Body::from);
+        let part = body.store_all_unlimited().await;
+        let part = part.map_err(|_| s3_error!(IncompleteBody))?;
+        let mut uploads = lock(&self.uploads);
+        let upload = uploads.get_mut(&input.upload_id);
+        let upload = upload.ok_or_else(|| s3_error!(NoSuchUpload))?;
+        let added = upload.add(number as usize, part);
+        added.map_err(S3Error::internal_error)?;
+        Ok(S3Response::new(UploadPartOutput {
+            e_tag: Some(number.to_string()),
+            checksum_sha256: input.checksum_sha256,
+            ..UploadPartOutput::default()
+        }))
     }
 
     async fn complete_multipart_upload(
         &self,
         request: S3Request<CompleteMultipartUploadInput>,
     ) -> S3Result<S3Response<CompleteMultipartUploadOutput>> {
-        self.files.complete_multipart_upload(request).await
+        let input = request.input;
+        let parts = input.multipart_upload.and_then(|upload| upload.parts);
+        let tags = parts.into_iter().flatten().filter_map(|part| part.e_tag);
+        let upload = self.take_upload(&input.upload_id)?;
+        upload.complete(&tags.collect::<Vec<_>>(), &self.path(&input.key)?)?;
+        Ok(S3Response::new(CompleteMultipartUploadOutput {
+            e_tag: Some(input.upload_id),
+            ..CompleteMultipartUploadOutput::default()
+        }))
     }
 
     async fn abort_multipart_upload(
         &self,
         request: S3Request<AbortMultipartUploadInput>,
     ) -> S3Result<S3Response<AbortMultipartUploadOutput>> {
-        self.files.abort_multipart_upload(request).await
+        self.take_upload(&request.input.upload_id)?;
+        Ok(S3Response::new(AbortMultipartUploadOutput::default()))
     }
 }
 

@@ -1,28 +1,32 @@
 //! A small S3 server on a thread of the test, which counts requests and can have faults.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow, bail};
 use ferrod_tls::{KeyPair, Protocol, ServerOptions, ServerTls};
-use http::{Method, Request, Response, StatusCode};
+use http::{Request, Response, StatusCode};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use s3s::Body;
 use s3s::auth::SimpleAuth;
+use s3s::dto::StreamingBlob;
 use s3s::service::{S3Service, S3ServiceBuilder};
-use s3s::{Body, S3Result};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{oneshot, watch};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 
-use super::objects::Objects;
-use super::{ACCESS_KEY, BUCKET, PREFIX, SECRET_KEY};
+use super::faults::{Fault, Faults, Network, Operation};
+use super::objects::{Objects, Uploads};
+use super::throttle::{Throttled, Traffic};
+use super::{ACCESS_KEY, BUCKET, PREFIX, SECRET_KEY, lock};
 use crate::{block_on, free_port};
 
 /// How the server treats its clients.
@@ -36,12 +40,16 @@ pub enum Condition {
     Slow(Duration),
     /// Requests wait until the condition is another one.
     Hanging,
+    /// All requests get status 503.
+    Overloaded,
     /// Uploads get status 507.
     Full,
     /// Uploads and deletions get status 403.
     ReadOnly,
     /// Deletions get status 403.
     AppendOnly,
+    /// Uploads without a checksum get status 400.
+    ObjectLock,
 }
 
 /// The requests that have arrived, whatever their answer was.
@@ -57,6 +65,19 @@ pub struct Requests {
     pub get: u64,
     /// Deletions of one or many objects, or of an unfinished upload.
     pub delete: u64,
+    /// Those of any kind that got a [`Fault`].
+    pub faults: u64,
+    /// The bytes of all requests, with their headers.
+    pub bytes_in: u64,
+    /// The bytes of all answers.
+    pub bytes_out: u64,
+}
+
+impl Requests {
+    /// The number of requests of all kinds.
+    pub fn total(&self) -> u64 {
+        self.list + self.put + self.get + self.delete
+    }
 }
 
 /// A running server. Dropping it ends it, and leaves its files.
@@ -64,6 +85,7 @@ pub struct Requests {
 pub struct S3Server {
     root: PathBuf,
     port: u16,
+    uploads: Uploads,
     shared: Arc<Shared>,
     /// `None` while it is away.
     listening: Mutex<Option<Listening>>,
@@ -74,7 +96,9 @@ struct Shared {
     service: S3Service,
     tls: Option<Arc<ServerConfig>>,
     condition: watch::Sender<Condition>,
+    faults: Mutex<Faults>,
     requests: Mutex<Requests>,
+    traffic: Arc<Traffic>,
 }
 
 impl S3Server {
@@ -102,16 +126,21 @@ impl S3Server {
     }
 
     fn new(folder: &Path, tls: Option<Arc<ServerConfig>>) -> Result<S3Server> {
-        let mut service = S3ServiceBuilder::new(Objects::open(folder)?);
+        let objects = Objects::open(folder)?;
+        let uploads = objects.uploads.clone();
+        let mut service = S3ServiceBuilder::new(objects);
         service.set_auth(SimpleAuth::from_single(ACCESS_KEY, SECRET_KEY));
         let server = S3Server {
             root: folder.to_owned(),
             port: free_port()?,
+            uploads,
             shared: Arc::new(Shared {
                 service: service.build(),
                 tls,
                 condition: watch::Sender::new(Condition::Away),
+                faults: Mutex::new(Faults::none()),
                 requests: Mutex::default(),
+                traffic: Arc::default(),
             }),
             listening: Mutex::default(),
         };
@@ -142,8 +171,32 @@ impl S3Server {
 
     /// The requests since its start.
     pub fn requests(&self) -> Requests {
-        let requests = self.shared.requests.lock();
-        *requests.unwrap_or_else(PoisonError::into_inner)
+        Requests {
+            bytes_in: self.shared.traffic.bytes_in.load(Ordering::Relaxed),
+            bytes_out: self.shared.traffic.bytes_out.load(Ordering::Relaxed),
+            ..*lock(&self.shared.requests)
+        }
+    }
+
+    /// The uploads in parts that were begun, and neither completed nor aborted.
+    pub fn unfinished_uploads(&self) -> usize {
+        lock(&self.uploads).len()
+    }
+
+    /// Changes the network, also for open connections. Faults that were injected and have not
+    /// struck yet are forgotten.
+    pub fn set_network(&self, network: Network) {
+        let rate = network.bytes_per_second.unwrap_or(0);
+        (self.shared.traffic.bytes_per_second).store(rate, Ordering::Relaxed);
+        let mut faults = lock(&self.shared.faults);
+        faults.network = network;
+        faults.planned.clear();
+    }
+
+    /// Gives a fault to the next `count` requests, or to the next ones with an operation.
+    pub fn inject(&self, fault: Fault, count: usize, only: Option<Operation>) {
+        let planned = std::iter::repeat_n((only, fault), count);
+        lock(&self.shared.faults).planned.extend(planned);
     }
 
     /// Changes its condition, which holds when this returns.
@@ -151,8 +204,7 @@ impl S3Server {
     /// # Errors
     /// If it cannot listen again.
     pub fn set(&self, condition: Condition) -> Result<()> {
-        let listening = self.listening.lock();
-        let mut listening = listening.unwrap_or_else(PoisonError::into_inner);
+        let mut listening = lock(&self.listening);
         if condition == Condition::Away {
             *listening = None;
         }
@@ -208,71 +260,105 @@ impl Shared {
     }
 
     async fn serve(self: Arc<Self>, stream: impl AsyncRead + AsyncWrite + Unpin) -> Result<()> {
-        let service = service_fn(move |request| Arc::clone(&self).answer(request));
-        let connection = http1::Builder::new().serve_connection(TokioIo::new(stream), service);
+        let stream = TokioIo::new(Throttled::new(stream, self.traffic.clone()));
+        let service = service_fn(move |request| Arc::clone(&self).transmit(request));
+        // Without it, hyper copies each body.
+        let connection = http1::Builder::new()
+            .writev(true)
+            .serve_connection(stream, service);
         Ok(connection.await?)
     }
 
-    async fn answer(self: Arc<Self>, request: Request<Incoming>) -> S3Result<Response<Body>> {
-        let kind = Kind::of(&request);
-        self.count(kind);
-        let mut conditions = self.condition.subscribe();
-        let condition = conditions.wait_for(|now| *now != Condition::Hanging).await;
-        let condition = condition.map_or(Condition::Healthy, |condition| *condition);
-        let mut request = request.map(Body::from);
-        let (status, code) = match (condition, kind) {
-            (Condition::Full, Kind::Put | Kind::Part) => {
-                (StatusCode::INSUFFICIENT_STORAGE, "StorageFull")
+    /// The part of the network. An error closes the connection.
+    async fn transmit(self: Arc<Self>, request: Request<Incoming>) -> Result<Response<Body>> {
+        let (operation, mut request) = (Operation::of(&request), request.map(Body::from));
+        let fault = lock(&self.faults).choose(operation);
+        self.count(operation, fault);
+        let delay = lock(&self.faults).network.delay;
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).await;
+        }
+        match fault {
+            None => self.answer(operation, request).await,
+            Some(Fault::SlowDown) => refuse(request, 503, "SlowDown").await,
+            Some(Fault::InternalError) => refuse(request, 500, "InternalError").await,
+            Some(Fault::Reset) => bail!("reset"),
+            Some(Fault::LostAnswer) => {
+                // Some operations take effect only when their answer is read.
+                read(self.answer(operation, request).await?.body_mut()).await?;
+                bail!("lost")
             }
-            (Condition::ReadOnly, Kind::Put | Kind::Part | Kind::Delete)
-            | (Condition::AppendOnly, Kind::Delete) => (StatusCode::FORBIDDEN, "AccessDenied"),
+            Some(Fault::CutAnswer) => {
+                let (mut head, mut body) = self.answer(operation, request).await?.into_parts();
+                let whole = read(&mut body).await?;
+                if whole.is_empty() {
+                    bail!("lost");
+                }
+                (head.headers).insert(http::header::CONTENT_LENGTH, whole.len().into());
+                let half = std::io::Result::Ok(whole.slice(..whole.len() / 2));
+                let body = StreamingBlob::wrap(tokio_stream::once(half));
+                Ok(Response::from_parts(head, body.into()))
+            }
+            Some(Fault::Hang) => {
+                // Only after the body does hyper notice that the client has left.
+                read(request.body_mut()).await?;
+                std::future::pending().await
+            }
+        }
+    }
+
+    async fn answer(&self, operation: Operation, request: Request<Body>) -> Result<Response<Body>> {
+        let mut conditions = self.condition.subscribe();
+        let condition = *conditions
+            .wait_for(|now| *now != Condition::Hanging)
+            .await?;
+        let (status, code) = match (condition, operation) {
+            (Condition::Overloaded, _) => (503, "SlowDown"),
+            (Condition::Full, _) if operation.is_upload() => (507, "StorageFull"),
+            (Condition::ReadOnly, _) if operation.is_upload() => (403, "AccessDenied"),
+            (Condition::ReadOnly | Condition::AppendOnly, Operation::Delete) => {
+                (403, "AccessDenied")
+            }
+            (Condition::ObjectLock, Operation::Put | Operation::Part)
+                if !has_checksum(&request) =>
+            {
+                (400, "MissingContentMD5")
+            }
             _ => {
                 if let Condition::Slow(pause) = condition {
                     tokio::time::sleep(pause).await;
                 }
-                return self.service.call(request).await;
+                return Ok(self.service.call(request).await?);
             }
         };
-        // A client that is still sending would see a broken connection in place of the status.
-        let _ = request.body_mut().store_all_unlimited().await;
-        let error = format!("<Error><Code>{code}</Code><Message>{status}</Message></Error>");
-        let mut response = Response::new(Body::from(error));
-        *response.status_mut() = status;
-        Ok(response)
+        refuse(request, status, code).await
     }
 
-    fn count(&self, kind: Kind) {
-        let mut requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
-        requests.parts += u64::from(kind == Kind::Part);
-        match kind {
-            Kind::List => requests.list += 1,
-            Kind::Put | Kind::Part => requests.put += 1,
-            Kind::Get => requests.get += 1,
-            Kind::Delete => requests.delete += 1,
-        }
+    fn count(&self, operation: Operation, fault: Option<Fault>) {
+        let mut requests = lock(&self.requests);
+        requests.faults += u64::from(fault.is_some());
+        requests.parts += u64::from(operation == Operation::Part);
+        requests.put += u64::from(operation.is_upload());
+        requests.list += u64::from(operation == Operation::List);
+        requests.get += u64::from(operation == Operation::Get);
+        requests.delete += u64::from(operation == Operation::Delete);
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    List,
-    Put,
-    Part,
-    Get,
-    Delete,
+fn has_checksum(request: &Request<Body>) -> bool {
+    let mut names = request.headers().keys().map(http::HeaderName::as_str);
+    names.any(|name| name == "content-md5" || name.starts_with("x-amz-checksum-"))
 }
 
-impl Kind {
-    fn of(request: &Request<Incoming>) -> Kind {
-        let query = request.uri().query().unwrap_or_default();
-        let has = |name| (query.split('&')).any(|pair| pair.split('=').next() == Some(name));
-        match *request.method() {
-            Method::GET if has("list-type") => Kind::List,
-            Method::GET | Method::HEAD => Kind::Get,
-            Method::DELETE => Kind::Delete,
-            _ if has("delete") => Kind::Delete,
-            _ if has("partNumber") => Kind::Part,
-            _ => Kind::Put,
-        }
-    }
+async fn refuse(mut request: Request<Body>, status: u16, code: &str) -> Result<Response<Body>> {
+    // A client that is still sending would see a broken connection in place of the status.
+    read(request.body_mut()).await?;
+    let status = StatusCode::from_u16(status)?;
+    let error = format!("<Error><Code>{code}</Code><Message>{status}</Message></Error>");
+    Ok(Response::builder().status(status).body(error.into())?)
+}
+
+async fn read(body: &mut Body) -> Result<bytes::Bytes> {
+    let whole = body.store_all_unlimited().await;
+    whole.map_err(|error| anyhow!(error))
 }
