@@ -13,6 +13,7 @@ use ferrod_env::files::{OwnerOnly as _, keep_owner, open_dir, sync_dir};
 
 use crate::error::Error;
 use crate::layout::{self, LOCK_FILE, LOST_AND_FOUND};
+use crate::state_file::StateFile;
 
 const BUILT_WAL: &str = "wal.tmp";
 
@@ -63,7 +64,9 @@ impl NewDataDir {
             heirs: created.first().and_then(heir).into_iter().collect(),
             created,
         };
-        if !is_empty(&new.data_dir, &[&new.built_member, &wal]) {
+        let mut own = vec![&new.built_member, &wal];
+        own.extend(has_only_a_refusal(&member).then_some(&member));
+        if !is_empty(&new.data_dir, &own) {
             let message = format!("data-dir {given:?} not empty or could not be read");
             return Err(Error::Unfit(message));
         }
@@ -132,10 +135,12 @@ impl NewDataDir {
             sync(&wal_dir)?;
         }
         sync(&self.built_member)?;
-        self.rename(
-            &self.built_member.clone(),
-            layout::member_dir(&self.data_dir),
-        )?;
+        let member = layout::member_dir(&self.data_dir);
+        // Only now, because after a failed restore the member must still refuse to begin empty.
+        if has_only_a_refusal(&member) {
+            remove(&member)?;
+        }
+        self.rename(&self.built_member.clone(), member)?;
         sync(&self.data_dir)?;
         let mut parents = self.created.iter().filter_map(|dir| dir.parent());
         parents.try_for_each(sync)?;
@@ -179,6 +184,14 @@ fn is_empty(dir: &Path, own: &[&PathBuf]) -> bool {
             || own.contains(&&dir.join(name))
     };
     names(dir).is_ok_and(|names| names.iter().all(is_harmless))
+}
+
+/// Whether a member's folder has no data, but only the note that its first start was refused.
+fn has_only_a_refusal(member: &Path) -> bool {
+    let note = StateFile::named(layout::OTHER_CLUSTER);
+    let (path, spare) = (note.path(member), note.spare_path(member));
+    let is_note = |name: &OsString| [&path, &spare].contains(&&member.join(name));
+    names(member).is_ok_and(|names| !names.is_empty() && names.iter().all(is_note))
 }
 
 fn names(dir: &Path) -> io::Result<Vec<OsString>> {

@@ -117,7 +117,7 @@ impl StateFile {
         sync_dir(dir)
     }
 
-    fn spare_path(&self, dir: &Path) -> PathBuf {
+    pub(crate) fn spare_path(&self, dir: &Path) -> PathBuf {
         dir.join(format!("{}.tmp", self.name))
     }
 
