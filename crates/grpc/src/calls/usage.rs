@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::sync::Arc;
 
-use ferrod_mvcc::{Usage, View};
+use ferrod_mvcc::{KeyRange, Usage, View};
 use ferrod_proto::ApiError;
 use ferrod_proto::usage::{PrefixUsage, UsageRequest, UsageResponse};
 use ferrod_store::authorize::api_error;
@@ -34,13 +34,21 @@ pub(super) async fn report(call: &Call, request: UsageRequest) -> Result<UsageRe
         let count = RETURNED_MAX.min(request.children as usize);
         let (children, incomplete) = largest_children(&view, &request.prefix, count);
         UsageResponse {
-            total: Some(of(&request.prefix, view.usage_below(&request.prefix))),
+            total: Some(of(&request.prefix, total(&view, &request.prefix))),
             children,
             incomplete,
             callers: Callers::report(tables.iter().map(Arc::as_ref)),
         }
     });
     reporting.await.map_err(|_| status::of(ApiError::Stopped))
+}
+
+/// Leaves out the empty key that a restore with `--bump-revision` adds, which no client can see.
+fn total(view: &View, prefix: &[u8]) -> Usage {
+    match prefix {
+        [] => view.usage(KeyRange::From(&[0])),
+        _ => view.usage_below(prefix),
+    }
 }
 
 /// Also returns whether some were not looked at.
@@ -50,7 +58,10 @@ fn largest_children(view: &View, prefix: &[u8], count: usize) -> (Vec<PrefixUsag
     if count == 0 {
         return (Vec::new(), false);
     }
-    let (mut children, mut largest) = (view.usage_by_child(prefix), BinaryHeap::new());
+    let mut children = view
+        .usage_by_child(prefix)
+        .filter(|(name, _)| !name.is_empty());
+    let mut largest = BinaryHeap::new();
     for (mut name, usage) in children.by_ref().take(VISITED_MAX) {
         name.truncate(NAME_BYTES_MAX);
         name.shrink_to_fit();
