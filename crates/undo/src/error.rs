@@ -38,4 +38,12 @@ pub enum Error {
     /// A page had keys that were out of order, or not asked for.
     #[error("the key \"{}\" was read out of order", .0.escape_ascii())]
     OutOfOrder(Bytes),
+    /// The present shows that the cluster never had this past.
+    #[error("this is not the past of these keys: \"{}\" already existed at revision {revision}, but is missing or different there", .key.escape_ascii())]
+    OtherHistory {
+        /// The first key that shows it.
+        key: Bytes,
+        /// The revision of the past.
+        revision: i64,
+    },
 }

@@ -15,6 +15,12 @@ pub trait Past {
         range: KeyRange,
         limit: usize,
     ) -> impl Future<Output = Result<Vec<KeyValue>, Error>> + Send;
+
+    /// The revision at which the cluster itself is supposed to have had these keys. If there is one, a
+    /// plan fails with [`Error::OtherHistory`] at a key of the present that contradicts it.
+    fn revision_in_cluster(&self) -> Option<i64> {
+        None
+    }
 }
 
 /// A revision that the cluster has not compacted yet.
@@ -64,6 +70,10 @@ impl ClusterPast {
 }
 
 impl Past for ClusterPast {
+    fn revision_in_cluster(&self) -> Option<i64> {
+        Some(self.revision)
+    }
+
     async fn page(&mut self, range: KeyRange, limit: usize) -> Result<Vec<KeyValue>, Error> {
         let (key, range_end) = range.into_parts();
         let mut request = RangeRequest {

@@ -1,6 +1,7 @@
 //! Compares the past with the present.
 
 use std::cmp::Ordering;
+use std::path::Path;
 
 use ferrod_client::Client;
 use ferrod_client::proto::KeyValue;
@@ -20,8 +21,8 @@ const GROUP_BYTES: usize = 4 << 20;
 
 /// What an undo would change.
 ///
-/// The changes and their values are in a file without a name, in the system's folder for temporary
-/// files. So a plan needs neither its past nor the cluster's history once it is made.
+/// The changes and their values are in a file without a name.
+/// So a plan needs neither its past nor the cluster's history once it is made.
 #[derive(Debug)]
 pub struct Plan {
     spool: Spool,
@@ -63,8 +64,31 @@ impl Plan {
     /// `progress` is told how many keys have been compared.
     ///
     /// # Errors
-    /// If the past, the cluster or the temporary file fails.
+    /// If the past, the cluster or the temporary file fails, and [`Error::OtherHistory`].
     pub async fn make(
+        client: &Client,
+        keys: &Keys,
+        past: &mut impl Past,
+        lost_leases: LostLeases,
+        progress: impl FnMut(u64),
+    ) -> Result<Plan, Error> {
+        Plan::make_in(
+            &tempfile::env::temp_dir(),
+            client,
+            keys,
+            past,
+            lost_leases,
+            progress,
+        )
+        .await
+    }
+
+    /// Like [`Plan::make`], with the file in `dir` instead of the system's folder for temporary files.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn make_in(
+        dir: &Path,
         client: &Client,
         keys: &Keys,
         past: &mut impl Past,
@@ -72,7 +96,7 @@ impl Plan {
         mut progress: impl FnMut(u64),
     ) -> Result<Plan, Error> {
         let mut plan = Plan {
-            spool: Spool::new()?,
+            spool: Spool::new(dir)?,
             counts: Counts::default(),
             revision: 0,
             lost_leases,
@@ -83,9 +107,11 @@ impl Plan {
         let mut present = ClusterPast::present(client, first).await?;
         plan.revision = present.revision();
         let (mut group, mut bytes, mut compared) = (Vec::new(), 0, 0);
+        let past_revision = past.revision_in_cluster();
         for span in keys.spans() {
             let (mut then, mut now) = (Cursor::new(past, span), Cursor::new(&mut present, span));
             while let Some(pair) = next_pair(&mut then, &mut now).await? {
+                past_revision.map_or(Ok(()), |revision| pair.check_history(revision))?;
                 bytes += pair.bytes();
                 group.push(pair);
                 if group.len() >= GROUP_KEYS || bytes >= GROUP_BYTES {
@@ -164,6 +190,29 @@ struct Pair {
 }
 
 impl Pair {
+    /// A key that was created by `revision` existed then, and one that has not changed since was equal.
+    fn check_history(&self, revision: i64) -> Result<(), Error> {
+        let Some(now) = self
+            .now
+            .as_ref()
+            .filter(|now| now.create_revision <= revision)
+        else {
+            return Ok(());
+        };
+        match &self.then {
+            Some(then) if then == now => Ok(()),
+            Some(then)
+                if now.mod_revision > revision && then.create_revision == now.create_revision =>
+            {
+                Ok(())
+            }
+            _ => Err(Error::OtherHistory {
+                key: now.key.clone(),
+                revision,
+            }),
+        }
+    }
+
     fn bytes(&self) -> usize {
         let sides = self.then.iter().chain(&self.now);
         sides.map(|kv| kv.key.len() + kv.value.len()).sum()
@@ -196,4 +245,31 @@ async fn next_pair(
         then: if order.is_le() { then.take() } else { None },
         now: if order.is_ge() { now.take() } else { None },
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_that_is_older_than_the_past_must_be_in_it() {
+        let key = |create_revision, mod_revision, value: &'static str| {
+            Some(KeyValue {
+                create_revision,
+                mod_revision,
+                value: value.into(),
+                ..KeyValue::default()
+            })
+        };
+        let fits = |then, now| Pair { then, now }.check_history(5).is_ok();
+        assert!(fits(key(2, 5, "a"), key(2, 5, "a")));
+        assert!(fits(key(2, 5, "a"), key(2, 6, "b")));
+        assert!(fits(key(2, 5, "a"), key(7, 7, "b")));
+        assert!(fits(key(2, 5, "a"), None));
+        assert!(fits(None, key(6, 6, "a")));
+        assert!(!fits(None, key(5, 5, "a")));
+        assert!(!fits(None, key(5, 9, "a")));
+        assert!(!fits(key(2, 5, "a"), key(2, 5, "b")));
+        assert!(!fits(key(3, 3, "a"), key(2, 9, "b")));
+    }
 }

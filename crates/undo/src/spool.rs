@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read as _, Seek as _, Write as _};
+use std::path::Path;
 
 use bytes::Bytes;
 
@@ -24,8 +25,8 @@ pub(crate) struct Spool {
 }
 
 impl Spool {
-    pub(crate) fn new() -> Result<Spool, Error> {
-        let file = BufWriter::new(tempfile::tempfile().map_err(Error::Spool)?);
+    pub(crate) fn new(dir: &Path) -> Result<Spool, Error> {
+        let file = BufWriter::new(tempfile::tempfile_in(dir).map_err(Error::Spool)?);
         Ok(Spool { file, len: 0 })
     }
 
