@@ -39,6 +39,7 @@ mod environment;
 mod interrupt;
 mod log_line;
 mod session;
+mod temporary;
 mod terminal;
 
 mod command;

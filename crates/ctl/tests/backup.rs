@@ -349,9 +349,14 @@ fn the_place_must_have_one_cluster_or_be_told_which() {
         &["several clusters (c2, cdf818194e3a8c32)", "--cluster-id"],
     );
     backup.refuses(&["--cluster-id=c3"], &["no backup of cluster c3"]);
-    backup
-        .run("verify", &["--cluster-id=cdf818194e3a8c32"])
-        .unwrap();
+    backup.refuses(&["--cluster-id="], &["is no ID"]);
+    for id in [
+        format!("{CLUSTER:x}"),
+        format!("{CLUSTER:#X}"),
+        CLUSTER.to_string(),
+    ] {
+        backup.run("verify", &["--cluster-id", &id]).unwrap();
+    }
     let occupied = backup.run(
         "restore",
         &[
@@ -372,4 +377,26 @@ fn no_file_and_no_completed_directory_is_replaced() {
     backup.run("restore", &[&dir]).unwrap();
     let refusal = backup.run("restore", &[&dir, "--follow"]).unwrap_err();
     assert_has(&refusal, &["not empty", "cannot follow again"]);
+}
+
+#[test]
+fn the_note_of_a_refused_start_stays_until_a_restore_succeeds() {
+    let backup = Backup::unpack("plain");
+    let dir = format!("--data-dir={}", backup.path("refused"));
+    let member = PathBuf::from(backup.path("refused/member"));
+    fs::create_dir_all(&member).unwrap();
+    for name in ["other-cluster", "other-cluster.tmp", "identity"] {
+        fs::write(member.join(name), "").unwrap();
+    }
+    assert_has(&backup.run("restore", &[&dir]).unwrap_err(), &["not empty"]);
+    fs::remove_file(member.join("identity")).unwrap();
+    assert_has(
+        &backup
+            .run("restore", &[&dir, "--to-revision=12"])
+            .unwrap_err(),
+        &["outside"],
+    );
+    assert!(member.join("other-cluster").exists());
+    backup.run("restore", &[&dir]).unwrap();
+    assert!(!member.join("other-cluster").exists());
 }

@@ -77,7 +77,7 @@ pub fn migrate(dirs: &Directories, progress: CopyProgress<'_>) -> Result<Migrate
     let conf = membership::settle(&mut database, &snap_dir, &wal_dir)?;
     let new = Temporary::create(data_dir)?;
     begin_at_etcds_level(&mut database, &new.path)?;
-    let imported = import::import(&mut database, &new.path, state.applied(), 0, progress)?;
+    let (imported, _) = import::import(&mut database, &new.path, state.applied(), 0, progress)?;
     let notes = match v2_keys {
         Some(keys) => keys.append(&mut state, &database, &new.path)?,
         None => Vec::new(),

@@ -8,9 +8,11 @@ use ferrod_datadir::layout;
 use ferrod_env::files::OwnerOnly as _;
 use ferrod_logging::error_chain;
 use ferrod_mvcc::backend::{Backend, Lmdb, LmdbOptions};
-use ferrod_mvcc::{CheckpointSpacing, EntryId};
+use ferrod_mvcc::{Bucket, CheckpointSpacing, EntryId};
+use ferrod_proto::etcdserverpb::{AlarmMember, AlarmType};
 use ferrod_snapshot::{EtcdDatabase, ExactImportError, Imported};
 use ferrod_store::Store;
+use prost::Message as _;
 
 use crate::error::Error;
 
@@ -32,20 +34,36 @@ pub fn open_database(path: &Path) -> Result<EtcdDatabase, Error> {
 /// Copies the database into a new store in `member_dir`, and opens that as the server will, which
 /// checks every row. After an error the caller must delete the store.
 ///
-/// `applied` is the last log entry whose effect the store has.
+/// `applied` is the last log entry whose effect the store has. Also returns the raised alarms.
 pub(crate) fn import(
     database: &mut EtcdDatabase,
     member_dir: &Path,
     applied: EntryId,
     bump: u64,
     progress: CopyProgress<'_>,
-) -> Result<Imported, Error> {
+) -> Result<(Imported, Vec<AlarmType>), Error> {
     let size = database.size();
     let copy = |backend: &dyn Backend| {
         let copied = database.import(backend, applied, bump, &mut |bytes| progress(bytes, size));
-        copied.map_err(Error::storage)
+        Ok((copied.map_err(Error::storage)?, raised_alarms(backend)?))
     };
     Ok(copy_into(member_dir, size, copy)?.0)
+}
+
+/// The types of the alarms that are raised in a database.
+///
+/// # Errors
+/// [`Error::Storage`].
+pub fn raised_alarms(database: &dyn Backend) -> Result<Vec<AlarmType>, Error> {
+    let txn = database.read_txn().map_err(Error::storage)?;
+    let mut alarms = Vec::new();
+    for row in txn.rows_from(Bucket::Alarm, &[]).map_err(Error::storage)? {
+        let (key, _) = row.map_err(Error::storage)?;
+        alarms.push(AlarmMember::decode(key).map_err(Error::storage)?.alarm());
+    }
+    alarms.sort_unstable();
+    alarms.dedup();
+    Ok(alarms)
 }
 
 /// As [`import`] for a member of a cluster that goes on, whose state must stay exactly as it is.

@@ -28,6 +28,7 @@ mod import;
 #[doc(hidden)]
 pub mod internal;
 mod restore;
+mod scratch;
 mod stopped;
 
 pub use checksum::verify_if_present;

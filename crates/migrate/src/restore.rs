@@ -11,6 +11,7 @@ use ferrod_env::RealDisk;
 use ferrod_env::files::DropBehind;
 use ferrod_mvcc::EntryId;
 use ferrod_mvcc::backend::{Backend, Lmdb};
+use ferrod_proto::etcdserverpb::AlarmType;
 use ferrod_raftlog::{DurableLog, Identity, WalOptions, mark_newcomer};
 use ferrod_snapshot::{Imported, prepare_for_new_cluster};
 
@@ -32,6 +33,8 @@ pub struct Restore {
 pub struct Restored {
     /// What the backup had.
     pub imported: Imported,
+    /// The alarms that were raised in the backup. As in etcd, the new cluster has them too.
+    pub alarms: Vec<AlarmType>,
     /// Why the files belong to the user of this process, and not to the owner of the directory.
     pub owner_not_kept: Option<ferrod_datadir::Error>,
 }
@@ -80,9 +83,9 @@ impl Restore {
         progress: CopyProgress<'_>,
     ) -> Result<Restored, Error> {
         refuse_placeholder(backup.as_ref())?;
-        let imported = self.verify_and_copy(backup.as_ref(), progress)?;
+        let (imported, alarms) = self.verify_and_copy(backup.as_ref(), progress)?;
         drop(backup);
-        self.complete(imported, cluster)
+        self.complete(imported, alarms, cluster)
     }
 
     /// Creates the database of the new member, for a caller that fills it.
@@ -106,6 +109,7 @@ impl Restore {
         revision: i64,
         cluster: &InitialCluster,
     ) -> Result<Restored, Error> {
+        let alarms = import::raised_alarms(&*database)?;
         let prepared = prepare_for_new_cluster(&*database, revision, self.bump);
         drop(database);
         prepared.map_err(Error::storage)?;
@@ -113,10 +117,15 @@ impl Restore {
             revision,
             ..Imported::default()
         };
-        self.complete(imported, cluster)
+        self.complete(imported, alarms, cluster)
     }
 
-    fn complete(self, imported: Imported, cluster: &InitialCluster) -> Result<Restored, Error> {
+    fn complete(
+        self,
+        imported: Imported,
+        alarms: Vec<AlarmType>,
+        cluster: &InitialCluster,
+    ) -> Result<Restored, Error> {
         begin_log(cluster, &self.new)?;
         let member = self.new.member();
         write_placeholder(member).map_err(|error| Error::file("write", member, error))?;
@@ -124,13 +133,18 @@ impl Restore {
         self.new.finish()?;
         Ok(Restored {
             imported,
+            alarms,
             owner_not_kept,
         })
     }
 
     /// Copies a backup while another thread verifies it. The checksum takes as long as the copy, and
     /// what was copied disappears if it is wrong.
-    fn verify_and_copy(&self, path: &Path, progress: CopyProgress<'_>) -> Result<Imported, Error> {
+    fn verify_and_copy(
+        &self,
+        path: &Path,
+        progress: CopyProgress<'_>,
+    ) -> Result<(Imported, Vec<AlarmType>), Error> {
         let drop_behind = DropBehind::new(path, if self.verifies { 2 } else { 1 });
         let drop_behind = Arc::new(drop_behind.map_err(|error| Error::file("open", path, error))?);
         let (verified, imported) = std::thread::scope(|scope| {

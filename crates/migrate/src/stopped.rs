@@ -18,10 +18,10 @@ use ferrod_raftlog::{Entry, LogIndex};
 use ferrod_recovery::internal::{Permission, Purpose};
 use ferrod_snapshot::Backup;
 use ferrod_store::internal::OfflineStore;
-use tempfile::TempDir;
 
 use crate::error::Error;
 use crate::ferrod_member::{FerrodMember, condition};
+use crate::scratch::ScratchDir;
 pub use salvage::{Salvaged, salvage};
 
 /// The state of a stopped member after the last entry of its log.
@@ -29,7 +29,7 @@ pub struct CopiedMember {
     offline: OfflineStore,
     report: CopyReport,
     /// Dropped last, when the database in it is closed.
-    _folder: TempDir,
+    _folder: ScratchDir,
 }
 
 /// What was found in a stopped member.
@@ -62,7 +62,7 @@ impl CopiedMember {
                 member_dir.join(doubt.file_name()).display()
             )));
         }
-        let folder = folder_in(scratch)?;
+        let folder = ScratchDir::new(scratch)?;
         let member =
             FerrodMember::open(dirs, Some(folder.path())).map_err(|error| match error {
                 Error::Damaged(cause) => refusal(cause),
@@ -74,7 +74,7 @@ impl CopiedMember {
         Ok(copy)
     }
 
-    fn new(offline: OfflineStore, folder: TempDir) -> CopiedMember {
+    fn new(offline: OfflineStore, folder: ScratchDir) -> CopiedMember {
         CopiedMember {
             offline,
             report: CopyReport::default(),
@@ -150,11 +150,6 @@ pub fn backup_bytes(views: &Views) -> u64 {
         .ok()
         .and_then(|export| Backup::new(export).ok());
     flushed.map_or(0, |backup| backup.file_bytes()) + 2 * views.unflushed_bytes() as u64
-}
-
-fn folder_in(scratch: &Path) -> Result<TempDir, Error> {
-    TempDir::with_prefix_in(".ferroctl-", scratch)
-        .map_err(|error| Error::file("mkdir in", scratch, error))
 }
 
 /// Keeps the member from starting.

@@ -43,7 +43,7 @@ pub(crate) struct BucketFlags {
     /// Get credentials from the cloud's metadata service, if the environment has none
     #[arg(long)]
     pub(crate) backup_machine_credentials: bool,
-    /// ID of the cluster in hexadecimal; required if the URL has backups of several
+    /// ID of the cluster in hexadecimal or decimal; required if the URL has backups of several
     #[arg(long, value_name = "string")]
     pub(crate) cluster_id: Option<String>,
 }

@@ -13,6 +13,9 @@ pub(crate) struct Undo {
     /// Set back all keys with this prefix; may be repeated
     #[arg(long, value_name = "string")]
     pub(crate) prefix: Vec<OsString>,
+    /// Set back all keys of the cluster
+    #[arg(long)]
+    pub(crate) all: bool,
     #[command(flatten)]
     pub(crate) moment: MomentFlags,
     /// URL of the continuous backup to read the old keys from, instead of the cluster's history

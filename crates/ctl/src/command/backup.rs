@@ -6,8 +6,10 @@ mod past;
 mod reading;
 mod restore;
 mod signals;
+mod time;
 
 pub(crate) use past::BackupPast;
+pub(crate) use time::parse_time;
 
 use crate::Error;
 use crate::cli::BackupCommand;

@@ -15,6 +15,7 @@ use std::ffi::OsStr;
 use std::io;
 use std::path::Path;
 
+use ferrod_client::proto::AlarmType;
 use ferrod_migrate::CopyProgress;
 
 use crate::error::chain;
@@ -75,4 +76,25 @@ fn warn_of_missing_leases(leases: &BTreeSet<i64>, terminal: &mut Terminal<'_>) -
             "Warning: keys are attached to lease {lease:x}, which does not exist: granted it again, for 285 years\n"
         ))
     })
+}
+
+/// Says what the alarms in a backup mean for a cluster that is restored from it.
+pub(super) fn warn_of_alarms(alarms: &[AlarmType], terminal: &mut Terminal<'_>) -> io::Result<()> {
+    for alarm in alarms {
+        let meaning = match alarm {
+            AlarmType::None => continue,
+            AlarmType::Nospace => {
+                "A restored cluster refuses puts until you free space or raise the quota, and"
+            }
+            AlarmType::Corrupt => {
+                "The members differed, so these data may be wrong: prefer a backup from before the alarm. \
+                 A restored cluster refuses writes until you"
+            }
+        };
+        terminal.complain(format_args!(
+            "Warning: the backup has a {} alarm. {meaning} run `ferroctl alarm disarm`\n",
+            alarm.as_str_name()
+        ))?;
+    }
+    Ok(())
 }

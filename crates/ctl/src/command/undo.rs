@@ -3,6 +3,7 @@
 mod endpoints;
 #[cfg_attr(not(feature = "offline"), path = "undo/without_offline.rs")]
 mod offline;
+mod own_past;
 mod report;
 mod times;
 
@@ -16,7 +17,8 @@ use crate::cli::Undo;
 use crate::interrupt::Interrupt;
 use crate::session::{Session, Settings};
 use crate::terminal::read_line;
-use crate::{Error, Terminal};
+use crate::{Error, Terminal, temporary};
+use own_past::OwnPast;
 use report::{Progress, Tally};
 
 /// Flags that say how to read a backup.
@@ -34,6 +36,8 @@ struct Moment {
     revision: i64,
     /// Known only for a backup.
     generation: Option<u32>,
+    /// Whether the user has named a generation or another cluster, and so vouches for the history.
+    is_chosen: bool,
     /// A sentence that says how the flags were understood, unless they name this revision of the
     /// history.
     meaning: Option<String>,
@@ -95,8 +99,20 @@ fn keys(args: &Undo, session: &Session<'_, '_>) -> Result<Keys, Error> {
         let message = "--prefix of undo needs a value, as in --prefix /app/";
         return Err(Error::bad_arguments(message));
     }
-    if args.prefix.is_empty() && args.words.is_empty() {
-        return Err(Error::bad_arguments("undo needs --prefix or a key"));
+    if args.prefix.iter().any(|prefix| prefix.is_empty()) {
+        let message =
+            "--prefix is empty, perhaps because a variable is not set; for all keys, use --all";
+        return Err(Error::bad_arguments(message));
+    }
+    match (args.all, args.prefix.len() + args.words.len()) {
+        (true, 0) => return Ok(Keys::new([KeyRange::all()])),
+        (true, _) => return Err(Error::bad_arguments("--all excludes --prefix and keys")),
+        (false, 0) => {
+            return Err(Error::bad_arguments(
+                "undo needs --prefix or a key, or --all",
+            ));
+        }
+        (false, _) => {}
     }
     if args.words.iter().any(|key| key.is_empty()) {
         return Err(Error::bad_arguments("a key cannot be empty"));
@@ -125,14 +141,27 @@ fn check_flags(args: &Undo, session: &Session<'_, '_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Without quotes, `--to-time 2026-12-28 14:05` would mean midnight, and the key `14:05`.
+/// Without quotes, `--to-time 2026-12-28 14:05` would mean midnight and the key `14:05`, and
+/// `--to-time 14:05 IST` local time and the key `IST`.
 fn refuse_split_time(args: &Undo) -> Result<(), Error> {
     let Some(time) = (args.moment.to_time.as_ref()).filter(|time| !time.contains(' ')) else {
         return Ok(());
     };
-    let words = args.words.iter().filter_map(|word| word.to_str());
-    let mut longer = words.map(|word| format!("{time} {word}"));
-    match longer.find(|text| offline::unix_micros(text).is_ok()) {
+    let after_hour = time.split_once(':').map(|(_, rest)| rest);
+    if after_hour.is_some_and(|rest| rest.contains(['Z', 'z', '+', '-'])) {
+        return Ok(());
+    }
+    let is_like_a_zone = |word: &str| {
+        (3..=4).contains(&word.len())
+            && word.ends_with('T')
+            && word.bytes().all(|byte| byte.is_ascii_uppercase())
+    };
+    let longer = |word: &str| format!("{time} {word}");
+    let mut words = args.words.iter().filter_map(|word| word.to_str());
+    let part = words.find(|word| {
+        after_hour.is_some() && is_like_a_zone(word) || offline::unix_micros(&longer(word)).is_ok()
+    });
+    match part.map(longer) {
         None => Ok(()),
         Some(text) => Err(Error::bad_arguments(format!(
             "a key looks like a part of the time: put the whole time in quotes, as in --to-time {text:?}"
@@ -151,7 +180,8 @@ async fn agree(
     let (mut plan, moment) = match &args.from {
         Some(url) => {
             let cluster = endpoints::cluster_id(client).await?;
-            let (mut past, moment) = offline::open_backup(url, args, cluster, terminal)?;
+            let (backup, moment) = offline::open_backup(url, args, cluster, terminal)?;
+            let mut past = OwnPast::check(backup, &moment, keys, settings).await?;
             let plan = compare(client, keys, &mut past, args.lost_leases, terminal);
             (plan.await?, moment)
         }
@@ -192,6 +222,7 @@ async fn in_history(
     Ok(Moment {
         revision,
         generation: None,
+        is_chosen: false,
         meaning,
     })
 }
@@ -203,9 +234,10 @@ async fn compare(
     lost_leases: LostLeases,
     terminal: &mut Terminal<'_>,
 ) -> Result<Plan, Error> {
+    let dir = temporary::directory()?;
     let mut progress = Progress::comparing();
     let show = |compared| progress.set(compared, terminal);
-    let plan = Plan::make(client, keys, past, lost_leases, show).await;
+    let plan = Plan::make_in(&dir, client, keys, past, lost_leases, show).await;
     progress.erase(terminal);
     plan.map_err(explained)
 }
@@ -255,6 +287,10 @@ fn explained(error: ferrod_undo::Error) -> Error {
         MayNotRead(_) => "; undo needs the permission readwrite for its keys",
         MayNotWrite(_) => {
             "; undo needs the permission readwrite for its keys, and for all others on their leases"
+        }
+        OtherHistory { .. } => {
+            "; nothing was written. Behind a proxy with a --namespace, use the endpoint of a member and the whole keys. \
+             To copy keys from another history, such as that before a restore, name its --generation"
         }
         Spool(_) => "; TMPDIR names the folder for it",
         _ => "",

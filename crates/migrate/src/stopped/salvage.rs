@@ -22,9 +22,10 @@ use ferrod_recovery::{Origin, RecoveryMarker, ReplacementMarker};
 use ferrod_store::internal::OfflineStore;
 use prost::Message as _;
 
-use super::{CopiedMember, folder_in, lock};
+use super::{CopiedMember, lock};
 use crate::error::Error;
 use crate::ferrod_member::{check_owns, condition, open_store};
+use crate::scratch::ScratchDir;
 
 /// What could be read of a member.
 pub struct Salvaged {
@@ -86,7 +87,7 @@ fn read(
         warnings.push(format!("the log is incomplete: {}", error_chain(&damage)));
     }
     let log = LogRemains::read(&RealDisk, wal_dir).map_err(Error::storage)?;
-    let folder = folder_in(scratch)?;
+    let folder = ScratchDir::new(scratch)?;
     let mut offline = match open_store(backend_dir, Some(folder.path()), log.snapshot.as_ref()) {
         Err(Error::Damaged(cause)) => {
             let new = Lmdb::open(&folder.path().join("new"), tool_backend_options());

@@ -77,7 +77,7 @@ pub fn lost_leases(programs: &Programs) -> Result<()> {
             let revision = testbed.revision().await?;
             testbed.delete("").await?;
             testbed.client.lease_revoke(early).await?;
-            let line = format!("--prefix= --to-revision {revision} {flags}");
+            let line = format!("--all --to-revision {revision} {flags}");
             let run = testbed.undo_until_question(&line).await?;
             testbed.client.lease_revoke(late).await?;
             run.answer("yes").await
@@ -124,7 +124,7 @@ pub fn newer_leases(programs: &Programs) -> Result<()> {
         for (key, lease) in [("lock", new), ("plain", 0), ("same", old), ("taken", new)] {
             testbed.put_leased(key, "new", lease).await?;
         }
-        let line = format!("--prefix= --to-revision {revision} --dry-run");
+        let line = format!("--all --to-revision {revision} --dry-run");
         let said = [
             "delete  \"lock\" (it has a newer lease)",
             "revert  \"taken\" (it has a newer lease)",

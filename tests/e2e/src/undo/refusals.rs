@@ -60,6 +60,10 @@ pub fn bad_input(programs: &Programs) -> Result<()> {
         testbed.client.put("k", "4").await?;
         for (line, code, said) in [
             ("--to-revision 4", 128, "needs --prefix or a key"),
+            ("--prefix= --to-revision 4", 128, "use --all"),
+            ("k --all --to-revision 4", 128, "--all excludes"),
+            ("k --to-time 14:05 IST", 128, "in quotes"),
+            ("k --to-time 2:05 PM", 128, "in quotes"),
             ("k", 128, "needs --to-revision or --to-time"),
             ("k --to-revision 0", 128, "at least 1"),
             ("k --to-revision -4", 128, "at least 1"),

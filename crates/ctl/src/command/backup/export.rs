@@ -28,8 +28,7 @@ pub(super) fn run(args: &BackupExport, terminal: &mut Terminal<'_>) -> Result<()
     let reading = Reading::new(&text(url), &args.bucket, &args.moment)?;
     let _signals = Signals::watch(reading.archive.clone(), 0)?;
     let moment = write_whole(path, |dir, write| {
-        let scratch = reading::scratch_in(dir)?;
-        let replay = reading.replay(reading::create_database(&scratch)?, terminal)?;
+        let replay = reading.replay_in(dir, terminal)?;
         let moment = reading::describe(&replay);
         export(replay, &reading, write, terminal).map(|()| moment)
     })?;

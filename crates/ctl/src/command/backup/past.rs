@@ -4,24 +4,21 @@ use bytes::Bytes;
 use ferrod_client::proto::KeyValue;
 use ferrod_mvcc::{KeyRange, RangeQuery, Views};
 use ferrod_replay::Replay;
-use tempfile::TempDir;
 
 use super::reading::{self, Reading};
 use super::signals::Signals;
 use crate::cli::{BucketFlags, MomentFlags};
 use crate::error::chain;
-use crate::{Error, Terminal};
+use crate::{Error, Terminal, temporary};
 
 /// A moment that has been rebuilt in a temporary database.
 pub(crate) struct BackupPast {
     replay: Replay,
     views: Views,
-    /// Dropped last, when the database in it is closed.
-    _scratch: TempDir,
 }
 
 impl BackupPast {
-    /// Blocks. At SIGINT or SIGTERM it removes its files and fails. If the URL has backups of several
+    /// Blocks. At SIGINT or SIGTERM it fails. If the URL has backups of several
     /// clusters and the flags name none, that of `live_cluster` is read.
     pub(crate) fn open(
         url: &str,
@@ -32,16 +29,9 @@ impl BackupPast {
     ) -> Result<BackupPast, Error> {
         let reading = Reading::new(url, bucket, moment)?.preferring(live_cluster);
         let _signals = Signals::watch(reading.archive.clone(), 0)?;
-        let scratch = reading::scratch_in(&std::env::temp_dir())?;
-        let mut replay = reading.replay(reading::create_database(&scratch)?, terminal)?;
+        let mut replay = reading.replay_in(&temporary::directory()?, terminal)?;
         let views = replay.views()?;
-        // The open database needs no name, so nothing is left if the process is killed.
-        let _removed_later = std::fs::remove_dir_all(scratch.path());
-        Ok(BackupPast {
-            replay,
-            views,
-            _scratch: scratch,
-        })
+        Ok(BackupPast { replay, views })
     }
 
     pub(crate) fn revision(&self) -> i64 {

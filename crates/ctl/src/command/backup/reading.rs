@@ -4,15 +4,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ferrod_archive::{Archive, BucketAccess, Target};
-use ferrod_datadir::tool_backend_options;
-use ferrod_env::{Clock as _, RealClock};
-use ferrod_mvcc::backend::{Backend, Lmdb};
+use ferrod_migrate::internal::{ScratchDatabase, raised_alarms};
+use ferrod_mvcc::KeyRange;
+use ferrod_mvcc::backend::Backend;
 use ferrod_replay::{ClusterBackup, Replay};
-use jiff::Zoned;
-use tempfile::TempDir;
 
 use crate::cli::{BucketFlags, MomentFlags};
-use crate::error::chain;
+use crate::command::offline::warn_of_alarms;
 use crate::{Error, Terminal};
 
 /// Checks the flags, and sends no request yet.
@@ -27,24 +25,37 @@ pub(super) fn open(url: &str, flags: &BucketFlags) -> Result<Archive, Error> {
 
 /// The clusters that the flags mean: the named one, or else all. There is at least one.
 pub(super) fn clusters(archive: &Archive, flags: &BucketFlags) -> Result<Vec<u64>, Error> {
-    let named = flags.cluster_id.as_deref().map(|text| {
-        u64::from_str_radix(text, 16).map_err(|_| {
-            Error::bad_arguments(format!("--cluster-id {text:?} is no ID in hexadecimal"))
-        })
-    });
-    let (named, found) = (named.transpose()?, archive.clusters()?);
-    match named {
+    let named = flags.cluster_id.as_deref();
+    let (meanings, found) = (named.map(cluster_ids).transpose()?, archive.clusters()?);
+    let meant = meanings.into_iter().flatten().find(|id| found.contains(id));
+    match (named, meant) {
         _ if found.is_empty() => Err(Error::Failed(
             "there is no backup at this URL: give the same one as in the cluster's --backup-url, and wait for its first full backup"
                 .to_owned(),
         )),
-        None => Ok(found),
-        Some(id) if found.contains(&id) => Ok(vec![id]),
-        Some(id) => Err(Error::Failed(format!(
-            "there is no backup of cluster {id:x} at this URL, only of {}",
+        (None, _) => Ok(found),
+        (_, Some(id)) => Ok(vec![id]),
+        (Some(text), None) => Err(Error::Failed(format!(
+            "there is no backup of cluster {text} at this URL, only of {}",
             hexadecimal(&found)
         ))),
     }
+}
+
+/// What `--cluster-id` may mean. Logs and tables have IDs in hexadecimal, and JSON has them in decimal.
+fn cluster_ids(text: &str) -> Result<Vec<u64>, Error> {
+    let digits = text.trim().to_ascii_lowercase();
+    let in_hexadecimal = u64::from_str_radix(digits.strip_prefix("0x").unwrap_or(&digits), 16);
+    let ids: Vec<u64> = in_hexadecimal
+        .into_iter()
+        .chain(digits.parse::<u64>())
+        .collect();
+    if ids.is_empty() {
+        return Err(Error::bad_arguments(format!(
+            "--cluster-id {text:?} is no ID in hexadecimal or decimal"
+        )));
+    }
+    Ok(ids)
 }
 
 fn hexadecimal(ids: &[u64]) -> String {
@@ -82,6 +93,18 @@ impl<'f> Reading<'f> {
             preferred: Some(cluster),
             ..self
         }
+    }
+
+    /// Rebuilds the moment in a temporary database on the volume of `dir`.
+    pub(super) fn replay_in(
+        &self,
+        dir: &Path,
+        terminal: &mut Terminal<'_>,
+    ) -> Result<Replay, Error> {
+        let database = ScratchDatabase::create(dir)?;
+        let replay = self.replay(Arc::clone(&database), terminal)?;
+        warn_of_alarms(&raised_alarms(&*database)?, terminal)?;
+        Ok(replay)
     }
 
     /// Rebuilds the moment in an empty database.
@@ -144,29 +167,16 @@ fn target(flags: &MomentFlags) -> Result<Target, Error> {
     match (flags.to_revision, &flags.to_time) {
         (None, None) => Ok(Target::Newest),
         (Some(revision), None) => Ok(Target::Revision(revision)),
-        (None, Some(text)) => {
-            let now = Zoned::try_from(RealClock::new().wall());
-            let now = now.map_err(|error| Error::Failed(format!("read the clock: {error}")))?;
-            Ok(Target::Time(ferrod_archive::parse_time(text, &now)?))
-        }
+        (None, Some(text)) => Ok(Target::Time(super::parse_time(text)?)),
         (Some(_), Some(_)) => Err(Error::bad_arguments(
             "give --to-revision or --to-time, not both",
         )),
     }
 }
 
-/// A directory in this one that is removed when it is dropped.
-pub(super) fn scratch_in(parent: &Path) -> Result<TempDir, Error> {
-    let mut builder = tempfile::Builder::new();
-    let dir = builder.prefix(".ferroctl-").tempdir_in(parent);
-    Ok(dir.map_err(|error| ferrod_datadir::Error::file("mkdir in", parent, error))?)
-}
-
-pub(super) fn create_database(scratch: &TempDir) -> Result<Arc<dyn Backend>, Error> {
-    let database = Lmdb::open(&scratch.path().join("db"), tool_backend_options());
-    Ok(Arc::new(
-        database.map_err(|error| Error::Failed(chain(&error)))?,
-    ))
+/// The number of keys that clients see. `--bump-revision` adds an empty key, which they do not.
+pub(super) fn count_keys(replay: &mut Replay) -> Result<u64, Error> {
+    Ok(replay.views()?.load().count(KeyRange::From(&[0])))
 }
 
 /// The moment of a replay and where it is from, as a part of a sentence.

@@ -1,10 +1,7 @@
-//! `backup restore`, and `backup verify`, which restores into a temporary directory.
+//! `backup restore`, and `backup verify`, which restores into a temporary database.
 
 use std::time::Duration;
 
-use ferrod_config::InitialCluster;
-use ferrod_datadir::Directories;
-use ferrod_migrate::{Restore, Restored};
 use ferrod_replay::Replay;
 
 use super::reading::{self, Reading};
@@ -12,7 +9,7 @@ use super::signals::Signals;
 use crate::cli::{BackupRestore, BackupVerify};
 use crate::command::offline::NewMember;
 use crate::command::text;
-use crate::{Error, Terminal};
+use crate::{Error, Terminal, temporary};
 
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 /// Without an error, the position is logged once in so many intervals.
@@ -46,7 +43,8 @@ pub(super) fn run(args: &BackupRestore, terminal: &mut Terminal<'_>) -> Result<(
         replay = follow(replay, &signals, terminal)?;
     }
     let moment = reading::describe(&replay);
-    let restored = finish(restore, replay, &member.cluster)?;
+    let revision = replay.moment().revision;
+    let restored = restore.finish_in_place(replay.into_database()?, revision, &member.cluster)?;
     member.report(restored, terminal)?;
     Ok(terminal.say(format_args!(
         "Restored {moment} in {}",
@@ -62,26 +60,15 @@ pub(super) fn verify(args: &BackupVerify, terminal: &mut Terminal<'_>) -> Result
     };
     let reading = Reading::new(&text(url), &args.bucket, &args.moment)?;
     let _signals = Signals::watch(reading.archive.clone(), 0)?;
-    let scratch = reading::scratch_in(&std::env::temp_dir())?;
-    let restore = Restore::begin(&Directories {
-        data_dir: scratch.path().join("trial"),
-        wal_dir: None,
-    })?;
-    let mut replay = reading.replay(restore.create_database()?, terminal)?;
+    let mut replay = reading.replay_in(&temporary::directory()?, terminal)?;
     let (moment, keys) = (
         reading::describe(&replay),
-        replay.views()?.load().key_count(),
+        reading::count_keys(&mut replay)?,
     );
     let (entries, damaged) = (
         replay.moment().index - replay.base().end.index,
         replay.passed_over().len(),
     );
-    let cluster = InitialCluster::parse("trial=http://localhost:2380", "trial", "trial");
-    finish(
-        restore,
-        replay,
-        &cluster.map_err(|error| Error::Failed(error.to_string()))?,
-    )?;
     if damaged > 0 {
         return Err(Error::Failed(format!(
             "{moment} can be restored, but not from its own full backup"
@@ -90,11 +77,6 @@ pub(super) fn verify(args: &BackupVerify, terminal: &mut Terminal<'_>) -> Result
     Ok(terminal.say(format_args!(
         "Verified {moment}: {keys} keys, from a full backup and {entries} entries"
     ))?)
-}
-
-fn finish(restore: Restore, replay: Replay, cluster: &InitialCluster) -> Result<Restored, Error> {
-    let revision = replay.moment().revision;
-    Ok(restore.finish_in_place(replay.into_database()?, revision, cluster)?)
 }
 
 /// Applies what the cluster writes until a signal comes, and then what is left. A bucket that is away

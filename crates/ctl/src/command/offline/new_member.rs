@@ -9,7 +9,7 @@ use ferrod_datadir::Directories;
 use ferrod_migrate::{Restore, Restored};
 use serde_json::json;
 
-use super::warn_of_missing_leases;
+use super::{warn_of_alarms, warn_of_missing_leases};
 use crate::cli::NewMemberFlags;
 use crate::log_line::console;
 use crate::{Error, Terminal};
@@ -65,7 +65,7 @@ impl NewMember {
             ];
             terminal.complain(console("added member", &added))?;
         }
-        Ok(())
+        Ok(warn_of_alarms(&restored.alarms, terminal)?)
     }
 }
 

@@ -32,7 +32,7 @@ pub(in crate::command) fn run(
     let terminal = &mut *session.terminal;
     terminal.complain(console("restoring snapshot", &places))?;
     // The volume of the new member has room, which that for temporary files may lack.
-    let backup = source.into_file(restore.scratch(), terminal)?;
+    let backup = source.into_file(Some(restore.scratch()), terminal)?;
     let restored = with_progress(terminal, |progress| {
         restore.finish(backup, &member.cluster, progress)
     })?;

@@ -1,14 +1,15 @@
 //! The argument of `snapshot restore` and `snapshot status`: a file, or a stopped member.
 
 use std::ffi::OsStr;
+use std::fs::File;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use ferrod_datadir::Directories;
-use tempfile::{NamedTempFile, TempPath};
+use ferrod_migrate::internal::ScratchDir;
 
 use super::{existing, stopped};
-use crate::{Error, Terminal};
+use crate::{Error, Terminal, temporary};
 
 /// Where a backup comes from.
 pub(super) enum BackupSource {
@@ -20,7 +21,10 @@ pub(super) enum BackupSource {
 pub(super) enum BackupFile {
     Given(PathBuf),
     /// Removed when it is dropped.
-    Made(TempPath),
+    Made {
+        path: PathBuf,
+        _dir: ScratchDir,
+    },
 }
 
 impl BackupSource {
@@ -40,33 +44,40 @@ impl BackupSource {
         Ok(BackupSource::File(path.to_owned()))
     }
 
-    /// Makes the backup of a stopped member in the directory `scratch`.
+    /// Makes the backup of a stopped member in the directory `scratch`, or in that for temporary files.
     pub(super) fn into_file(
         self,
-        scratch: &Path,
+        scratch: Option<&Path>,
         terminal: &mut Terminal<'_>,
     ) -> Result<BackupFile, Error> {
         let dir = match self {
             BackupSource::File(path) => return Ok(BackupFile::Given(path)),
             BackupSource::DataDir(dir) => dir,
         };
-        let failed = |error| Error::from(ferrod_datadir::Error::file("write", scratch, error));
+        let scratch = match scratch {
+            Some(parent) => ScratchDir::new(parent)?,
+            None => ScratchDir::new(&temporary::directory()?)?,
+        };
+        let path = scratch.path().join("backup.db");
+        let failed = |error| Error::from(ferrod_datadir::Error::file("write", &path, error));
         let dirs = Directories {
             data_dir: dir,
             wal_dir: None,
         };
-        let member = stopped::copy(&dirs, scratch, terminal)?;
-        let mut file = NamedTempFile::new_in(scratch).map_err(failed)?;
+        let member = stopped::copy(&dirs, scratch.path(), terminal)?;
+        let mut file = File::create_new(&path).map_err(failed)?;
         member.back_up(|piece| file.write_all(piece).map_err(failed))?;
-        Ok(BackupFile::Made(file.into_temp_path()))
+        Ok(BackupFile::Made {
+            path,
+            _dir: scratch,
+        })
     }
 }
 
 impl AsRef<Path> for BackupFile {
     fn as_ref(&self) -> &Path {
         match self {
-            BackupFile::Given(path) => path,
-            BackupFile::Made(path) => path,
+            BackupFile::Given(path) | BackupFile::Made { path, .. } => path,
         }
     }
 }

@@ -27,7 +27,7 @@ pub(in crate::command) fn run(args: Plain, session: &mut Session<'_, '_>) -> Res
         hex: false,
         value_only: false,
     };
-    let backup = source.into_file(&std::env::temp_dir(), session.terminal)?;
+    let backup = source.into_file(None, session.terminal)?;
     let path = backup.as_ref();
     ferrod_migrate::internal::refuse_placeholder(path)?;
     let database =

@@ -2,20 +2,16 @@
 
 use ferrod_client::KeyRange;
 use ferrod_client::proto::KeyValue;
-use ferrod_env::{Clock as _, RealClock};
 use ferrod_undo::Past;
-use jiff::Zoned;
 
 use super::Moment;
 use crate::cli::Undo;
-use crate::command::backup::BackupPast;
+use crate::command::backup::{BackupPast, parse_time};
 use crate::{Error, Terminal};
 
 /// Reads a time as people write it, and returns its microseconds since 1970.
 pub(super) fn unix_micros(text: &str) -> Result<i64, Error> {
-    let now = Zoned::try_from(RealClock::new().wall());
-    let now = now.map_err(|error| Error::Failed(format!("read the clock: {error}")))?;
-    Ok(ferrod_archive::parse_time(text, &now)?.as_microsecond())
+    Ok(parse_time(text)?.as_microsecond())
 }
 
 /// Replays the backup of a cluster up to the moment of the flags. Blocks.
@@ -37,6 +33,7 @@ pub(super) fn open_backup(
     let moment = Moment {
         revision: past.revision(),
         generation: Some(past.generation()),
+        is_chosen: writer != cluster || args.moment.generation.is_some(),
         meaning: Some(format!("The past is {}.", past.describe())),
     };
     Ok((past, moment))

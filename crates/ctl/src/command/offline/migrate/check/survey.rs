@@ -7,7 +7,7 @@ use std::path::Path;
 use ferrod_client::proto::usage::UsageRequest;
 use ferrod_client::proto::{AlarmMember, Member, StatusResponse};
 use ferrod_client::{Client, Code};
-use ferrod_env::files::OwnerOnly as _;
+use ferrod_migrate::internal::ScratchDir;
 use serde::Deserialize;
 
 use crate::Error;
@@ -253,23 +253,19 @@ async fn try_conversion(
     settings: &Settings,
 ) -> Result<TrialConversion, Error> {
     let mut interrupt = Interrupt::new()?;
-    let (temporary, bytes) = (std::env::temp_dir(), source.database_bytes());
+    let temporary = match crate::temporary::directory() {
+        Ok(dir) => dir,
+        Err(error) => return Ok(TrialConversion::NotTried(error.to_string())),
+    };
+    let bytes = source.database_bytes();
     if ferrod_migrate::check_space(&temporary, bytes.saturating_mul(2)).is_err() {
         return Ok(TrialConversion::NotTried(format!(
             "{} has no room for two copies of the database; set TMPDIR",
             temporary.display()
         )));
     }
-    let unwritable = |error| ferrod_datadir::Error::file("mkdir in", &temporary, error);
-    let folder =
-        tempfile::TempDir::with_prefix_in("ferroctl-check-", &temporary).map_err(unwritable)?;
-    // Only this user may read what is in it.
-    let private = folder.path().join("private");
-    std::fs::DirBuilder::new()
-        .owner_only()
-        .create(&private)
-        .map_err(unwritable)?;
-    let backup = private.join("backup.db");
+    let scratch = ScratchDir::new(&temporary)?;
+    let backup = scratch.path().join("backup.db");
     let saved = tokio::select! {
         saved = save(&source.endpoint, settings, &backup) => saved,
         () = interrupt.received() => return Err(Error::canceled()),
@@ -280,7 +276,7 @@ async fn try_conversion(
             source.endpoint
         )));
     }
-    let tried = ferrod_migrate::try_conversion(&backup, &private);
+    let tried = ferrod_migrate::try_conversion(&backup, scratch.path());
     Ok(tried.map_or_else(
         |error| TrialConversion::Refused(chain(&error)),
         TrialConversion::Converted,
