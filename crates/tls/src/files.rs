@@ -59,7 +59,7 @@ impl KeyPair {
     }
 }
 
-fn unreadable(path: &Path, number: usize, flaw: Flaw) -> Error {
+pub(crate) fn unreadable(path: &Path, number: usize, flaw: Flaw) -> Error {
     let path = path.to_owned();
     match flaw {
         MALFORMED => Error::BadCertificate { path, number },
@@ -74,7 +74,14 @@ fn unreadable(path: &Path, number: usize, flaw: Flaw) -> Error {
 /// Reads the certificates of a file. There is at least one. Other text and other PEM blocks are
 /// skipped.
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let text = pem::tidy(&read(path)?);
+    parse_certificates(&read(path)?, path)
+}
+
+pub(crate) fn parse_certificates(
+    text: &[u8],
+    path: &Path,
+) -> Result<Vec<CertificateDer<'static>>, Error> {
+    let text = pem::tidy(text);
     let mut certificates = Vec::new();
     for certificate in CertificateDer::pem_slice_iter(&text) {
         let number = certificates.len() + 1;

@@ -47,6 +47,9 @@ mod roots;
 mod signature;
 mod verify;
 
+#[doc(hidden)]
+pub mod internal;
+
 #[cfg(any(test, feature = "sets"))]
 pub mod sets;
 #[cfg(test)]

@@ -49,7 +49,7 @@ impl Roots {
         (readable > 0).then_some(roots)
     }
 
-    fn add(&mut self, der: &[u8]) -> Result<(), Flaw> {
+    pub(crate) fn add(&mut self, der: &[u8]) -> Result<(), Flaw> {
         let certificate = Certificate::read(der)?;
         if certificate.key.is_unreadable() {
             return Err("its public key is damaged or on an unknown curve");
