@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 /// A variable with one of these in its name has a secret.
-const SECRET_WORDS: [&str; 5] = ["KEY", "SECRET", "TOKEN", "SAS", "PROXY"];
+const SECRET_WORDS: [&str; 6] = ["KEY", "SECRET", "TOKEN", "SAS", "SIGNATURE", "PROXY"];
 /// Shorter values would be found in ordinary words.
 const SECRET_BYTES_MIN: usize = 6;
 const TEXT_CHARS_MAX: usize = 500;
@@ -18,6 +18,15 @@ impl Secrets {
             .iter()
             .filter(|(name, _)| is_secret(name) && !name.ends_with("_FILE"))
             .map(|(_, value)| value.trim().to_owned());
+        // Azure's connection string has a key or a signature among other fields.
+        let strings = variables
+            .iter()
+            .filter(|(name, _)| name.ends_with("CONNECTION_STRING"));
+        let fields = strings
+            .flat_map(|(_, text)| text.split(';'))
+            .filter_map(|field| field.split_once('='))
+            .filter(|(name, _)| is_secret(&name.to_ascii_uppercase()));
+        let values = values.chain(fields.map(|(_, value)| value.trim().to_owned()));
         let mut values: Vec<String> = values.filter(|v| v.len() >= SECRET_BYTES_MIN).collect();
         // One secret may be a part of another.
         values.sort_by_key(|value| std::cmp::Reverse(value.len()));
@@ -70,8 +79,16 @@ mod tests {
         let variables = [
             ("AWS_ACCESS_KEY_ID", "AKIA123456\n"),
             ("AWS_REGION", "eu-west-1"),
+            (
+                "AZURE_STORAGE_CONNECTION_STRING",
+                "AccountName=account;AccountKey=a2V5a2V5==",
+            ),
         ];
         let secrets = Secrets::of(&variables.map(|(n, v)| (n.into(), v.into())).into());
+        assert_eq!(
+            secrets.remove_from("account a2V5a2V5=="),
+            "account (secret)"
+        );
         let answer = "GET https://eu-west-1.test/b?sig=hidden - 403: <?xml?><Error><Code>Denied</Code>\
             <Message>no \x1b[2JAKIA123456</Message><CanonicalRequest>token:hidden</CanonicalRequest>";
         assert_eq!(

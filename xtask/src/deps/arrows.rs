@@ -57,7 +57,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("concurrency", &["proto"]),
     ("client", &["concurrency", "proto", "tls"]),
     ("undo", &["client", "proto"]),
-    ("archive", &["env"]),
+    ("archive", &["env", "tls"]),
     (
         "replay",
         &["archive", "logging", "mvcc", "snapshot", "store"],
@@ -177,6 +177,7 @@ const FENCES: &[(&str, &[&str])] = &[
     ("protobuf", &["node"]),
     ("heed", &["mvcc"]),
     ("object_store", &["archive"]),
+    ("reqwest", &["archive"]),
     ("hickory-resolver", &["srv"]),
     (
         "tonic",

@@ -1,4 +1,4 @@
-//! Reads a large object in parts, a few of them ahead.
+//! Reads a large object in parts, several of them ahead.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -10,9 +10,12 @@ use object_store::ObjectStoreExt as _;
 use object_store::path::Path;
 
 use super::{Bucket, Pending};
+use crate::error::Error;
 
 const PART_BYTES: u64 = 4 << 20;
-const PARTS_AHEAD: usize = 4;
+const PARTS_AHEAD: usize = 10;
+/// The first part is short and comes alone, because some readers want only the header.
+const FIRST_PART_BYTES: u64 = 256 << 10;
 
 /// An object that is being read.
 pub(crate) struct Download {
@@ -47,13 +50,24 @@ impl Download {
     }
 
     fn request_parts(&mut self) {
-        while self.parts.len() < PARTS_AHEAD && self.requested < self.length {
-            let range = self.requested..self.length.min(self.requested + PART_BYTES);
+        let (part_bytes, ahead) = match self.requested {
+            0 => (FIRST_PART_BYTES, 1),
+            _ => (PART_BYTES, PARTS_AHEAD),
+        };
+        while self.parts.len() < ahead && self.requested < self.length {
+            let range = self.requested..self.length.min(self.requested + part_bytes);
             self.requested = range.end;
-            let (store, path) = (self.bucket.store.clone(), Path::from(self.name.as_str()));
-            let get = async move { store.get_range(&path, range).await };
-            self.parts
-                .push_back(self.bucket.start("read", &self.name, get));
+            let (store, path) = (self.bucket.store.objects(), Path::from(self.name.as_str()));
+            let mut request = self.bucket.request("read", &self.name);
+            self.parts.push_back(self.bucket.start(async move {
+                let part = request
+                    .run(|| store.get_range(&path, range.clone()))
+                    .await?;
+                match part.len() as u64 == range.end - range.start {
+                    true => Ok(part),
+                    false => Err(Error::file(path.as_ref(), "is cut off")),
+                }
+            }));
         }
     }
 }
