@@ -86,6 +86,9 @@ fn tell(binary: &Path, ctl: Option<&Path>) -> Result<()> {
     names.service("_etcd-server-gray._tcp", "absent.ferrod.test", 1);
     let _serving = names.serve()?;
     no_member_is_made_up(binary, folder.path(), &view)?;
+    // After a refusal, the same directory starts with the right records.
+    let misled = ends(cluster.setup(0).command().arg("--discovery-srv-name=gray"))?;
+    refuses(&misled, &["error setting up initial cluster"])?;
     block_on(async {
         cluster.start_all().await?;
         found_each_other(&cluster, DOMAIN).await

@@ -355,19 +355,29 @@ async fn check_versions(
     });
     let answers = futures_util::future::join_all(asked).await;
     let versions: Vec<_> = answers.into_iter().flatten().collect();
-    let (low, high) = match is_downgrading(dialer, urls, timeout).await {
+    let is_downgrading = is_downgrading(dialer, urls, timeout).await;
+    let (low, high) = match is_downgrading {
         true => (DOWNGRADE_VERSION, DOWNGRADE_VERSION),
         false => VERSIONS,
     };
-    let all_fit = versions
+    let cause = match versions
         .iter()
-        .all(|version| (low..=high).contains(version));
-    if versions.is_empty() || !all_fit {
-        return Err(Error::Start(
-            "incompatible with current running cluster; `ferroctl migrate --check` names the versions that it needs".to_owned(),
-        ));
-    }
-    Ok(())
+        .find(|version| !(low..=high).contains(version))
+    {
+        None if versions.is_empty() => {
+            "no member tells its version; start again when the others have a leader".to_owned()
+        }
+        None => return Ok(()),
+        Some(_) if is_downgrading => {
+            "it is being downgraded; finish that, or run `ferroctl downgrade cancel`".to_owned()
+        }
+        Some((major, minor)) => {
+            format!("it has version {major}.{minor}; install the release that the others run")
+        }
+    };
+    Err(Error::Start(format!(
+        "incompatible with current running cluster: {cause}"
+    )))
 }
 
 /// Whether the cluster is being downgraded, as the first member that answers says.

@@ -143,8 +143,9 @@ fn refuse_newer_cluster(store: &Store) -> Result<(), Error> {
         None => Ok(()),
         Some(cluster) => Err(Error::Start(format!(
             "invalid downgrade; server version is lower than determined cluster version: this is version {}, and the cluster has \
-             {cluster}. Start the later version again, and prepare the downgrade with `etcdctl downgrade enable`",
-            version::ETCD_VERSION
+             {cluster}. Start the later version again, and prepare the downgrade with `ferroctl downgrade enable {}`",
+            version::ETCD_VERSION,
+            server.expect("the program has a valid version")
         ))),
     }
 }

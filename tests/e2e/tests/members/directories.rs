@@ -1,5 +1,6 @@
 //! Data directories that are damaged, replaced or lost, and the way out of each refusal.
 
+mod advice;
 mod quoted_messages;
 
 use std::fs;
