@@ -15,7 +15,7 @@ mod times;
 use anyhow::{Context, Result};
 use ferrod_harness::{Program, binaries};
 
-pub use from_backup::from_backup;
+pub use from_backup::{behind_a_proxy, from_backup};
 pub use histories::random_histories;
 pub use limits::{large_values, small_limits};
 pub use many_keys::many_keys;

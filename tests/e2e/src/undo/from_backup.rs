@@ -5,8 +5,10 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
 use ferrod_harness::programs::tool;
+use ferrod_harness::proxy::Proxy;
 use ferrod_harness::{PATIENCE, run_test};
 
+use super::run::Ended;
 use super::testbed::{Programs, Testbed};
 
 /// Keys come back from the backup after the history was compacted, by revision and by time. The
@@ -76,6 +78,47 @@ pub fn from_backup(programs: &Programs) -> Result<()> {
         );
         other.undo(&line).await?.check(0, &["Set 1 key back"])?;
         Ok(())
+    })
+}
+
+/// A proxy with a namespace is refused, also if none of its keys is as old as the past. A plain one is not.
+///
+/// # Errors
+/// If not.
+pub fn behind_a_proxy(programs: &Programs) -> Result<()> {
+    run_test(async |folder| {
+        let url = format!("file://{}", folder.join("bucket").display());
+        let testbed = &programs
+            .with_flag(format!("--backup-url={url}"))
+            .start(folder, 1)
+            .await?;
+        let members = [testbed.cluster.setup(0).endpoint()];
+        let proxy = |flags| Proxy::start(programs.server.path(), "grpc-proxy", &members, flags);
+        let (plain, tenant) = (proxy(&[])?, proxy(&["--namespace=blue/"])?);
+        wait_for_backup(testbed).await?;
+        testbed.fill("app/", 1, "of another tenant").await?;
+        testbed.fill("blue/app/", 3, "good").await?;
+        let (revision, good) = (testbed.revision().await?, testbed.content().await?);
+        wait_for_backup(testbed).await?;
+        let undo = async |proxy: &Proxy, flags: &str| {
+            let line = format!("--yes --from {url} --to-revision {revision} {flags}");
+            Ended::without_terminal(testbed.command_at(&proxy.endpoint(), &line)).await
+        };
+        // The second round has only keys that were created after the past.
+        for _ in 0..2 {
+            testbed.fill("blue/app/", 2, "wrong").await?;
+            let before = testbed.content().await?;
+            undo(&tenant, "--prefix app/").await?.check(1, &[])?;
+            undo(&tenant, "--prefix app/ --generation 1")
+                .await?
+                .check(1, &["--namespace"])?;
+            testbed.check(&before).await?;
+            testbed.delete("blue/").await?;
+        }
+        undo(&plain, "--prefix blue/app/")
+            .await?
+            .check(0, &["3 to restore"])?;
+        testbed.check(&good).await
     })
 }
 

@@ -130,6 +130,10 @@ impl Model {
             format!("--yes --to-revision {revision} --lost-leases {policy} --max-txn-ops {batch}");
         let undo = async || {
             let mut command = testbed.command(&line);
+            if prefixes.iter().any(|prefix| prefix.is_empty()) {
+                command.arg("--all");
+                return Ended::without_terminal(command).await;
+            }
             for prefix in &prefixes {
                 command.arg("--prefix").arg(OsStr::from_bytes(prefix));
             }

@@ -19,7 +19,7 @@ pub(super) type Content = BTreeMap<Bytes, (Bytes, i64)>;
 /// A server, which is ferrod or etcd, and `ferroctl`.
 #[derive(Debug, Clone)]
 pub struct Programs {
-    server: Program,
+    pub(super) server: Program,
     ctl: PathBuf,
 }
 

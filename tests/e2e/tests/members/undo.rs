@@ -85,3 +85,8 @@ fn undo_points_out_keys_with_a_newer_lease() {
 fn undo_talks_to_one_cluster() {
     undo::two_clusters(&programs()).unwrap();
 }
+
+#[test]
+fn undo_from_the_backup_refuses_a_namespace() {
+    undo::behind_a_proxy(&programs()).unwrap();
+}
