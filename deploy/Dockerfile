@@ -16,6 +16,7 @@ RUN rm rust-toolchain.toml \
  && rustup target add "$target" \
  && cargo build --release --locked --target "$target" -p ferrod -p ferroctl \
  && mkdir -p /image/usr/local/bin /data \
+ && mkdir -m 1777 /image/tmp \
  && cd /image/usr/local/bin \
  && cp "/src/target/$target/release/ferrod" "/src/target/$target/release/ferroctl" . \
  && strip ferrod ferroctl \

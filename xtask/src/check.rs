@@ -44,7 +44,7 @@ fn shellcheck(root: &Path) -> Result<()> {
     for script in std::fs::read_dir(root.join("tests/manual"))? {
         check.arg(script?.path());
     }
-    shell::wait(&mut check)
+    shell::wait(check.arg("tests/image/commands.sh"))
 }
 
 /// Clippy for the whole workspace.

@@ -37,7 +37,7 @@ pub(super) fn build(root: &Path, programs: &Programs, folder: &Path) -> Result<P
             "the image has {} bytes",
             layer.len()
         );
-        starts(&layer, &settings, folder)?;
+        starts(root, &layer, &settings, folder)?;
     }
     let name = format!("ferrod-{VERSION}-{}.image.tar", architecture());
     let path = folder.join(name);
@@ -84,7 +84,8 @@ impl Settings {
     }
 }
 
-/// All files as an archive: the programs, their licences, CA certificates, and the folder for data.
+/// All files as an archive: the programs, their licences, CA certificates, and the folders for data
+/// and for temporary files.
 fn layer(root: &Path, programs: &Programs, settings: &Settings, time: u64) -> Result<Vec<u8>> {
     let mut archive = Archive::new(time);
     for (name, path) in [
@@ -101,13 +102,14 @@ fn layer(root: &Path, programs: &Programs, settings: &Settings, time: u64) -> Re
     archive.file(certificates::BUNDLE, 0o644, &certificates::bundle()?)?;
     archive.file(certificates::LICENCE, 0o644, &certificates::licence()?)?;
     let volume = settings.volume.trim_start_matches('/');
-    archive.folder(volume, settings.owner()?)?;
+    archive.folder(volume, 0o700, settings.owner()?)?;
+    archive.folder("tmp", 0o1777, (0, 0))?;
     Ok(archive.0.into_inner()?)
 }
 
-/// Serves a put among the files of the layer alone. A program that needs a library cannot start
-/// there.
-fn starts(layer: &[u8], settings: &Settings, folder: &Path) -> Result<()> {
+/// Serves a put and restores a backup among the files of the layer alone. A program that needs a
+/// library cannot start there.
+fn starts(root: &Path, layer: &[u8], settings: &Settings, folder: &Path) -> Result<()> {
     let files = empty_folder(folder.join("image"))?;
     tar::Archive::new(layer).unpack(&files)?;
     let default = settings.command.first().context("there is no CMD")?;
@@ -126,6 +128,8 @@ fn starts(layer: &[u8], settings: &Settings, folder: &Path) -> Result<()> {
     // Every container engine adds this file.
     std::fs::write(files.join("etc/hosts"), "127.0.0.1 localhost\n")?;
     first_put::serve(&Path::new("/").join(BIN), Some(&files))?;
+    let script = root.join("tests/image/commands.sh");
+    shell::output(Command::new("bash").arg(script).arg(&files))?;
     Ok(std::fs::remove_dir_all(files)?)
 }
 
@@ -214,9 +218,8 @@ impl Archive {
         Ok(self.0.append_link(&mut header, path, target)?)
     }
 
-    /// A folder that only its owner may enter.
-    fn folder(&mut self, path: &str, (user, group): (u64, u64)) -> Result<()> {
-        let mut header = self.header(EntryType::Directory, 0o700);
+    fn folder(&mut self, path: &str, mode: u32, (user, group): (u64, u64)) -> Result<()> {
+        let mut header = self.header(EntryType::Directory, mode);
         header.set_uid(user);
         header.set_gid(group);
         Ok(self

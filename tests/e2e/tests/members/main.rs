@@ -9,6 +9,7 @@ mod continuous_backup;
 mod directories;
 mod durability;
 mod http;
+mod image;
 mod joining;
 mod limits;
 mod programs;
