@@ -151,7 +151,9 @@ groups:
           summary: "{{ $labels.instance }} cannot write backups"
           description: Its log has the reason, as "failed to write a backup".
       - alert: FerrodContinuousBackupLags
-        expr: max by (job) (ferrod_backup_lag_seconds) > 60
+        expr: >-
+          max by (job) (ferrod_backup_lag_seconds > 60
+          unless ferrod_backup_lag_seconds <= ferrod_backup_max_lag_seconds + 60)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -163,7 +165,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot write to the bucket"
+          summary: "{{ $labels.instance }} cannot keep the continuous backup"
           description: Its log and the dashboard have the reason. Writes to the cluster are not affected.
       - alert: FerrodContinuousBackupHasGap
         expr: increase(ferrod_backup_gaps_total[1h]) > 0
@@ -171,6 +173,29 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} had to drop log that was not in the bucket yet"
           description: Moments before the next full backup cannot be restored. Raise --backup-buffer-bytes to outlast longer outages.
+      - alert: FerrodContinuousBackupWasDamaged
+        # Damage is often found right at a start, so that no scrape sees the counter rise.
+        expr: >-
+          increase(ferrod_backup_defects_total[1h]) > 0
+          or (ferrod_backup_defects_total > 0 and time() - process_start_time_seconds < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found files of the backup missing or unreadable"
+          description: It writes a new full backup if one is needed, but earlier moments may be lost. Its log names the file. Look for a rule that expires files, or a key that was dropped.
+      - alert: FerrodContinuousBackupNotChecked
+        # Choose a time well above --backup-check-interval, and above that of a full backup.
+        expr: time() - (max by (job) (ferrod_backup_checked_timestamp_seconds) > 0) > 6 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: The continuous backup of {{ $labels.job }} has passed no check for {{ $value | humanizeDuration }}
+          description: The window that it reports may not be restorable. Run "ferroctl backup verify".
+      - alert: FerrodBackupHasOtherLines
+        expr: max by (job) (ferrod_backup_other_lines) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The bucket of {{ $labels.job }} has another history with its cluster ID
+          description: The cluster has started without its data, or a copy, twin or drill uses its URL. A restore must choose. See "ferroctl backup list".
       - alert: FerrodContinuousBackupNotShipped
         expr: max by (job) (ferrod_backup_enabled) == 1 unless max by (job) (ferrod_backup_shipping) == 1
         for: 5m
@@ -185,7 +210,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The current writes of {{ $labels.job }} cannot be restored from the bucket
-          description: The full backup that begins a window is missing. The log of the leader and the dashboard have the reason.
+          description: The full backup that begins a window is missing, or the window has failed its check. The log of the leader and the dashboard have the reason.
       - alert: FerrodAuditLogHasGaps
         expr: increase(ferrod_audit_lost_records_total[10m]) > 0
         labels: {severity: warning}

@@ -169,6 +169,65 @@ tests:
           - labels: ALERTS{alertname="FerrodContinuousBackupFails", alertstate="firing", instance="m1", job="ferrod", severity="warning"}
             value: 1
 
+  # The log may be ten minutes behind, and falls further behind.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_backup_max_lag_seconds{job="ferrod", instance="m1"}', values: 600x30}
+      - {series: 'ferrod_backup_lag_seconds{job="ferrod", instance="m1"}', values: 0+60x30}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 15m, exp_samples: []}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodContinuousBackupLags", alertstate="firing", job="ferrod", severity="warning"}
+            value: 1
+
+  # Damage is found in minute 70, and again right after a restart in minute 150.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_backup_defects_total{job="ferrod", instance="m1"}', values: 0x69 1x170}
+      - {series: 'process_start_time_seconds{job="ferrod", instance="m1"}', values: 0x149 9000x90}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m, exp_samples: []}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 71m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodContinuousBackupWasDamaged", alertstate="firing", instance="m1", job="ferrod", severity="warning"}
+            value: 1
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 140m, exp_samples: []}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 151m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodContinuousBackupWasDamaged", alertstate="firing", instance="m1", job="ferrod", severity="warning"}
+            value: 1
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 220m, exp_samples: []}
+
+  # The checks of m1 stop after an hour. m2 does not ship.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_backup_checked_timestamp_seconds{job="ferrod", instance="m1"}', values: 0+60x60 3600x400}
+      - {series: 'ferrod_backup_checked_timestamp_seconds{job="ferrod", instance="m2"}', values: 0x460}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 410m, exp_samples: []}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 430m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodContinuousBackupNotChecked", alertstate="firing", job="ferrod", severity="warning"}
+            value: 1
+
+  # A copy writes to the same URL in minute 10, and its history is retired in minute 20.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_backup_other_lines{job="ferrod", instance="m1"}', values: 0x9 1x9 0x10}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 9m, exp_samples: []}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodBackupHasOtherLines", alertstate="firing", job="ferrod", severity="critical"}
+            value: 1
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 25m, exp_samples: []}
+
   # The leader m2 was started without --backup-url.
   - interval: 1m
     input_series:

@@ -178,6 +178,11 @@ test('the continuous backup is that of the member that ships', () => {
   const late = seen({ ...shipping, lag_seconds: 90 });
   assert.deepEqual([late.level, late.facts.Lag], ['warning', '90\u00a0s']);
   assert.doesNotMatch(late.facts.Restorable, /now/);
+  assert.equal(seen({ ...shipping, lag_seconds: 90, max_lag_seconds: 120 }).level, 'good');
+  assert.match(seen({ ...shipping, other_lines: 1 }).text, /another history/);
+  const mended = seen({ ...shipping, checked_time: 1000, defects: 1 }).facts;
+  assert.deepEqual([facts.Checked, mended.Checked], ['not yet', '10 seconds ago']);
+  assert.match(mended['Damage found'], /^1 since/);
   const error = { ...shipping, error: 'access denied', error_time: 1000 };
   const failing = seen({ ...error, error_cause: 'denied' });
   assert.deepEqual([failing.level, failing.facts['Last error']], ['problem', '10 seconds ago: access denied']);

@@ -2,7 +2,7 @@
 
 import { count, duration, moment, span } from './units.js';
 
-/** A lag of more seconds is not normal. */
+/** A lag that exceeds --backup-max-lag by more seconds is not normal. */
 const LONG_LAG = 10;
 
 function restorable(backup) {
@@ -17,8 +17,11 @@ function restorable(backup) {
 
 function judge(backup) {
   if (backup.error_cause) return ['problem', `The backup is failing (${backup.error_cause}).`];
-  if (!backup.end_revision) return ['warning', 'The current window begins when its first full backup is complete.'];
-  if (backup.lag_seconds > LONG_LAG) return ['warning', `The writes of the last ${span(backup.lag_seconds)} are not in the bucket.`];
+  if (backup.other_lines) {
+    return ['problem', 'The bucket has another history with the ID of this cluster, so a restore must choose. See "ferroctl backup list".'];
+  }
+  if (!backup.end_revision) return ['warning', 'The current window is shown when its full backup is complete and checked.'];
+  if (backup.lag_seconds > LONG_LAG + (backup.max_lag_seconds ?? 0)) return ['warning', `The writes of the last ${span(backup.lag_seconds)} are not in the bucket.`];
   return ['good', 'The backup is up to date.'];
 }
 
@@ -41,6 +44,8 @@ export function continuousBackup(cluster) {
     Lag: backup.lag_seconds ? duration(backup.lag_seconds * 1e6) : 'none',
     'Full backup': backup.full_time ? ago(backup.full_time) : 'none',
     Gaps: backup.gaps ? `${count(backup.gaps)} since this member started` : 'none',
+    Checked: backup.checked_time ? ago(backup.checked_time) : 'not yet',
+    'Damage found': backup.defects ? `${count(backup.defects)} since this member started; earlier moments may be lost` : 'none',
     'Last error': backup.error ? `${ago(backup.error_time)}${backup.error_cause ? '' : ', over now'}: ${backup.error}` : 'none',
   };
   return { level, text, facts };
