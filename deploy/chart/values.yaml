@@ -48,6 +48,14 @@ backups:
     keySecret: ""
     # A secret with the entry "ca.crt", if the storage service has a CA of its own.
     caSecret: ""
+    # A job that runs `ferroctl backup verify`. Its node needs free disk space for one database.
+    verify:
+      # In the form of cron, such as "17 3 * * *". There is no job if it is empty.
+      schedule: ""
+      # Further flags of the command, such as --cluster-id=ID.
+      args: []
+      # Those of a member, if it is empty.
+      resources: {}
 
 # An existing service account for the pods, such as one that the cloud allows to use the bucket.
 serviceAccountName: ""

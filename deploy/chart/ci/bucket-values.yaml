@@ -9,4 +9,6 @@ backups:
     credentialsSecret: bucket-credentials
     keySecret: bucket-keys
     caSecret: bucket-ca
+    verify:
+      schedule: 17 3 * * *
 serviceAccountName: ferrod

@@ -86,18 +86,8 @@ spec:
             {{- with $bucket.url }}
             - {{ printf "--backup-url=%s" . | quote }}
             {{- end }}
-            {{- with $bucket.endpoint }}
-            - {{ printf "--backup-endpoint=%s" . | quote }}
-            {{- end }}
-            {{- if $bucket.caSecret }}
-            - --backup-ca-file=/etc/ferrod/backup-ca/ca.crt
-            {{- end }}
-            {{- if $bucket.keySecret }}
-            - --backup-key-file=/etc/ferrod/backup-keys/keys
-            {{- end }}
-            {{- /* For a template, the text "false" is true. */}}
-            {{- if eq (toString $bucket.machineCredentials) "true" }}
-            - --backup-machine-credentials
+            {{- with include "ferrod.bucketFlags" $bucket | trim }}
+            {{- . | nindent 12 }}
             {{- end }}
             {{- if or .Values.backups.enabled $bucket.url }}
             - --backup-interval={{ .Values.backups.interval }}
@@ -164,6 +154,9 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/ferrod
+            # For `ferroctl undo` and `ferroctl backup verify`.
+            - name: tmp
+              mountPath: /tmp
             {{- if .Values.backups.enabled }}
             - name: backups
               mountPath: /var/backups/ferrod
@@ -176,17 +169,12 @@ spec:
               mountPath: /etc/ferrod/peer
               readOnly: true
             {{- end }}
-            {{- if $bucket.caSecret }}
-            - name: backup-ca
-              mountPath: /etc/ferrod/backup-ca
-              readOnly: true
-            {{- end }}
-            {{- if $bucket.keySecret }}
-            - name: backup-keys
-              mountPath: /etc/ferrod/backup-keys
-              readOnly: true
+            {{- with include "ferrod.bucketMounts" $bucket | trim }}
+            {{- . | nindent 12 }}
             {{- end }}
       volumes:
+        - name: tmp
+          emptyDir: {}
         {{- if and .Values.backups.enabled .Values.backups.existingClaim }}
         - name: backups
           persistentVolumeClaim:
@@ -202,19 +190,8 @@ spec:
             secretName: {{ $name }}-peer
             defaultMode: 0440
         {{- end }}
-        {{- with $bucket.caSecret }}
-        - name: backup-ca
-          secret:
-            secretName: {{ . | quote }}
-            items: [{key: ca.crt, path: ca.crt}]
-            defaultMode: 0440
-        {{- end }}
-        {{- with $bucket.keySecret }}
-        - name: backup-keys
-          secret:
-            secretName: {{ . | quote }}
-            items: [{key: keys, path: keys}]
-            defaultMode: 0440
+        {{- with include "ferrod.bucketVolumes" $bucket | trim }}
+        {{- . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     {{- include "ferrod.claim" (list "data" .Values.storage) | nindent 4 }}

@@ -19,10 +19,19 @@ const MANIFESTS: [(&str, &[&str]); 2] = [
 ];
 
 /// What `ci/bucket-values.yaml` must render, with one space between words.
-const OF_THE_BUCKET: [&str; 11] = [
+const ONCE: [&str; 4] = [
     r#"- "--backup-url=s3://backups/ferrod""#,
-    r#"- "--backup-endpoint=https://127.0.0.1:9000""#,
     "- --backup-interval=6h - --backup-keep=720h",
+    r#"schedule: "17 3 * * *""#,
+    r#"command: [ferroctl, backup, verify] args: - "s3://backups/ferrod""#,
+];
+
+/// What it must render both for the members and for the trial restore.
+const OF_THE_BUCKET: [&str; 12] = [
+    r#"s3://backups/ferrod""#,
+    "- name: tmp mountPath: /tmp",
+    "readOnlyRootFilesystem: true",
+    r#"- "--backup-endpoint=https://127.0.0.1:9000""#,
     r#"envFrom: - secretRef: name: "bucket-credentials""#,
     "- --backup-ca-file=/etc/ferrod/backup-ca/ca.crt",
     "- name: backup-ca mountPath: /etc/ferrod/backup-ca",
@@ -90,10 +99,16 @@ fn check_bucket(helm: impl Fn(&[&str]) -> Command) -> Result<()> {
     };
     let alone = words("--set-string=backups.bucket.machineCredentials=false")?;
     let both = words("--set=backups.enabled=true")?;
-    for part in OF_THE_BUCKET {
+    let unscheduled = words("--set=backups.bucket.verify=null")?;
+    ensure!(
+        !unscheduled.contains("CronJob"),
+        "the chart has a job without a schedule"
+    );
+    let once = ONCE.map(|part| (part, 1));
+    for (part, wanted) in once.into_iter().chain(OF_THE_BUCKET.map(|part| (part, 2))) {
         for rendered in [&alone, &both] {
             let count = rendered.matches(part).count();
-            ensure!(count == 1, "the chart renders `{part}` {count} times");
+            ensure!(count == wanted, "the chart renders `{part}` {count} times");
         }
     }
     ensure!(

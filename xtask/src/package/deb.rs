@@ -16,12 +16,20 @@ use super::{VERSION, empty_folder, licences, monitoring, source_time};
 use crate::{e2e, first_put, shell};
 
 /// Files of the tree, and their places in the package.
-const FILES: [(&str, &str); 5] = [
+const FILES: [(&str, &str); 7] = [
     ("deploy/debian/default", "etc/default/ferrod"),
     ("deploy/debian/copyright", "usr/share/doc/ferrod/copyright"),
     (
         "deploy/ferrod.service",
         "usr/lib/systemd/system/ferrod.service",
+    ),
+    (
+        "deploy/ferrod-verify.service",
+        "usr/lib/systemd/system/ferrod-verify.service",
+    ),
+    (
+        "deploy/ferrod-verify.timer",
+        "usr/lib/systemd/system/ferrod-verify.timer",
     ),
     (
         "deploy/grafana/ferrod.json",
@@ -45,7 +53,7 @@ pub(super) fn build(root: &Path, programs: &Programs, folder: &Path) -> Result<P
     let files = empty_folder(folder.join("deb"))?;
     fill(root, programs, &files)?;
     describe(root, &files)?;
-    verify_unit(&files)?;
+    verify_units(&files)?;
     verify_manuals(&files)?;
     let package = folder.join(format!("ferrod_{VERSION}_{}.deb", architecture()));
     let mut pack = Command::new("dpkg-deb");
@@ -132,26 +140,35 @@ fn write_compressed(path: &Path, text: &[u8]) -> Result<()> {
     )
 }
 
-/// Lets systemd read the unit, and say how well it protects the system.
-fn verify_unit(files: &Path) -> Result<()> {
+/// Lets systemd read the units, and say how well they protect the system.
+fn verify_units(files: &Path) -> Result<()> {
     if !has("systemd-analyze") {
-        println!("the unit is not verified, because there is no systemd-analyze");
+        println!("the units are not verified, because there is no systemd-analyze");
         return Ok(());
     }
-    let unit = files.join("usr/lib/systemd/system/ferrod.service");
-    let mut security = Command::new("systemd-analyze");
-    // In tenths of the points that systemd shows. A unit without any protection has 96.
-    security.args(["security", "--offline=true", "--threshold=20"]);
-    let report = shell::output(security.arg(&unit))?;
-    println!("{}", report.lines().last().unwrap_or_default());
-    // The program is not installed here.
-    let program = files.join("usr/bin/ferrod");
-    let text = std::fs::read_to_string(&unit)?;
-    let text = text.replace("/usr/bin/ferrod", &program.display().to_string());
-    let copy = files.with_file_name("ferrod.service");
-    std::fs::write(&copy, text)?;
     let mut verify = Command::new("systemd-analyze");
-    shell::run(verify.args(["verify", "--man=no"]).arg(copy))
+    verify.args(["verify", "--man=no"]);
+    for name in [
+        "ferrod.service",
+        "ferrod-verify.service",
+        "ferrod-verify.timer",
+    ] {
+        let unit = files.join("usr/lib/systemd/system").join(name);
+        if name.ends_with(".service") {
+            let mut security = Command::new("systemd-analyze");
+            // In tenths of the points that systemd shows. A unit without any protection has 96.
+            security.args(["security", "--offline=true", "--threshold=20"]);
+            let report = shell::output(security.arg(&unit))?;
+            println!("{}", report.lines().last().unwrap_or_default());
+        }
+        // The programs are not installed here.
+        let programs = files.join("usr/bin").display().to_string();
+        let text = std::fs::read_to_string(&unit)?.replace("/usr/bin", &programs);
+        let copy = files.with_file_name(name);
+        std::fs::write(&copy, text)?;
+        verify.arg(copy);
+    }
+    shell::run(&mut verify)
 }
 
 /// Lets man format the pages, and fails if it warns.
