@@ -3,14 +3,23 @@
 //!
 //! The members agree on nothing for this. Only committed entries are shipped, so it does no harm if
 //! two of them ship at once. `turn.rs` says who ships, `succession.rs` where that member continues,
-//! and `shipper.rs` does the work, on a thread that nothing else waits for.
+//! and `shipper.rs` ships the log, on a thread that nothing else waits for. `agenda.rs` says when
+//! full backups are written, checked and removed, and `upkeep.rs` does that.
 
+mod agenda;
+mod chain;
+mod check;
+mod encryption;
 mod full;
+mod job;
+mod pause;
 mod records;
 mod report;
+mod requests;
 mod shipper;
 mod succession;
 mod turn;
+mod upkeep;
 
 use std::io;
 use std::sync::{Arc, mpsc};
@@ -23,6 +32,7 @@ use ferrod_replica::AppliedLog;
 use tokio::sync::oneshot;
 
 use report::Report;
+pub use requests::FullRequests;
 use shipper::Shipper;
 
 /// How long a member that stops waits for the bucket.
@@ -61,6 +71,13 @@ struct Shared {
     archive: Archive,
     settings: ContinuousBackup,
     report: Report,
+    requests: FullRequests,
+}
+
+impl Shared {
+    fn is_directory(&self) -> bool {
+        self.settings.url.starts_with("file:")
+    }
 }
 
 /// The continuous backup of a member, which runs until this is dropped.
@@ -81,13 +98,28 @@ impl Shipping {
         log: Arc<AppliedLog>,
         destination: BackupDestination,
     ) -> io::Result<Shipping> {
+        Shipping::start_with(engine, log, destination, FullRequests::default())
+    }
+
+    /// As [`Shipping::start`], and answers the requests of clients.
+    #[doc(hidden)]
+    pub fn start_with(
+        engine: Arc<Engine>,
+        log: Arc<AppliedLog>,
+        destination: BackupDestination,
+        requests: FullRequests,
+    ) -> io::Result<Shipping> {
         let BackupDestination { archive, settings } = destination;
+        let max_lag = settings.max_lag.as_secs_f64();
+        engine.metrics.archive.max_lag_seconds.set(max_lag);
+        requests.close();
         let shared = Arc::new(Shared {
             report: Report::new(&engine, log.clone(), &settings.url),
             engine,
             log,
             archive,
             settings,
+            requests,
         });
         let ((stop, stopping), (running, ended)) = (mpsc::channel(), oneshot::channel());
         let shipper = Shipper::new(shared.clone());

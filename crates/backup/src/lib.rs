@@ -9,6 +9,9 @@ mod directory;
 mod early;
 mod schedule;
 
+#[doc(hidden)]
+pub mod internal;
+
 use ferrod_mvcc::Views;
 use ferrod_snapshot::{Backup, Error};
 

@@ -11,6 +11,7 @@ use crate::limits::password_work::PasswordWork;
 use crate::serving::ServingState;
 use crate::spans::Tracer;
 use ferrod_backup::HeldCalls;
+use ferrod_backup::internal::FullRequests;
 use ferrod_engine::RevisionTimes;
 
 /// Everything that calls need in addition to the engine.
@@ -31,6 +32,8 @@ pub struct CallServices {
     pub(crate) usage_permit: Arc<Semaphore>,
     /// Which revision the member had when.
     pub revision_times: RevisionTimes,
+    /// Requests for a full backup in the bucket.
+    pub full_requests: FullRequests,
 }
 
 impl CallServices {
@@ -52,6 +55,7 @@ impl CallServices {
             callers: Mutex::default(),
             usage_permit: Arc::new(Semaphore::new(1)),
             revision_times: RevisionTimes::default(),
+            full_requests: FullRequests::default(),
         }
     }
 

@@ -3,6 +3,7 @@
 mod account;
 mod auth;
 mod authorize;
+mod backup;
 pub(crate) mod call;
 mod call_record;
 mod cluster;

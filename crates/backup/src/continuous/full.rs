@@ -40,9 +40,12 @@ pub(super) fn write(shared: &Shared, generation: Generation) -> Result<File, Fai
     let expected_bytes = engine.views.sizes().map_or(0, |sizes| sizes.used_bytes);
     let mut writer = shared.archive.write_full(generation, end, expected_bytes)?;
     for chunk in Sender::new(export, context.into()) {
-        writer.write(&chunk.map_err(unreadable)?)?;
+        let chunk = chunk.map_err(unreadable)?;
+        writer.write(&chunk)?;
+        shared.requests.add_written(chunk.len());
     }
     let file = writer.finish()?;
+    shared.report.uploaded(&file);
     tracing::info!(
         url = shared.settings.url,
         name = file.name(),
@@ -54,15 +57,14 @@ pub(super) fn write(shared: &Shared, generation: Generation) -> Result<File, Fai
     Ok(file)
 }
 
-/// Removes what has expired. Returns the oldest full backup of the generation, or `None` if another
-/// member has begun a later one meanwhile.
-pub(super) fn tidy(shared: &Shared, generation: Generation) -> Result<Option<Moment>, Failure> {
+/// Removes what has expired. Returns whether there was something.
+pub(super) fn tidy(shared: &Shared, generation: Generation) -> Result<bool, Failure> {
     let archive = &shared.archive;
     if !archive
         .newest_generations(generation.cluster)?
         .contains(&generation)
     {
-        return Ok(None);
+        return Ok(false);
     }
     if let Some(retention) = retention(&shared.settings)
         && let files @ 1.. = archive.remove_expired(generation.cluster, retention)?
@@ -72,11 +74,9 @@ pub(super) fn tidy(shared: &Shared, generation: Generation) -> Result<Option<Mom
             files,
             "removed old files of the backup"
         );
+        return Ok(true);
     }
-    Ok(archive
-        .full_backups(generation)?
-        .first()
-        .map(|file| file.end))
+    Ok(false)
 }
 
 /// Each kind of limit implies the other, for full backups that come at their interval.

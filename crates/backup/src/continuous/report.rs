@@ -10,6 +10,7 @@ use ferrod_metrics::Metrics;
 use ferrod_replica::AppliedLog;
 use parking_lot::Mutex;
 
+use super::agenda::Health;
 use super::records::timestamp;
 use super::succession::Progress;
 
@@ -21,6 +22,28 @@ pub(super) struct Failure {
 }
 
 impl Failure {
+    pub(super) fn text(&self) -> &str {
+        &self.text
+    }
+
+    pub(super) fn damaged(text: &str) -> Failure {
+        Failure {
+            cause: Cause::Damaged,
+            text: text.to_owned(),
+        }
+    }
+
+    pub(super) fn unlisted(file: File) -> Failure {
+        Failure {
+            cause: Cause::Refused,
+            text: format!(
+                "the bucket has the file {}, but its lists do not show it, so a restore would not find it: \
+                 check --backup-endpoint and the addressing style",
+                file.name()
+            ),
+        }
+    }
+
     pub(super) fn local(text: impl Into<String>) -> Failure {
         Failure {
             cause: Cause::Local,
@@ -43,6 +66,8 @@ impl From<ferrod_archive::Error> for Failure {
 pub(super) enum Step {
     Log,
     Full,
+    Check,
+    Read,
     Removal,
 }
 
@@ -60,8 +85,9 @@ struct State {
     restorable: Option<u64>,
     /// When the entry after it was applied. It is remembered, because the log may drop that entry.
     behind_since: Option<SystemTime>,
+    other_lines: usize,
     /// By [`Step`].
-    failures: [Option<Failure>; 3],
+    failures: [Option<Failure>; 5],
 }
 
 impl Report {
@@ -88,19 +114,22 @@ impl Report {
         *self.state.lock() = State::default();
         self.metrics.archive.shipping.set(0);
         self.metrics.archive.set_error(None);
+        self.metrics.archive.checked_timestamp_seconds.set(0);
+        self.metrics.archive.other_lines.set(0);
         self.show_window(None);
         self.update_lag();
     }
 
-    pub(super) fn progress(&self, progress: &Progress) {
-        let window = progress.full.map(|(oldest, File { end: newest, .. })| {
+    pub(super) fn progress(&self, progress: &Progress, health: Health) {
+        let full = progress.full.filter(|_| health != Health::Damaged);
+        let window = full.map(|(oldest, File { end: newest, .. })| {
             let end = progress.end.map_or(oldest, |end| end.max(oldest));
             // A full backup that is ahead of the log is not part of the window yet.
             let is_reached = newest.index <= end.index;
             let end = if is_reached { end.max(newest) } else { end };
             (oldest, newest, end)
         });
-        self.show_window(window);
+        self.show_window(window.filter(|_| health == Health::Sound));
         if let Some((.., end)) = window {
             let mut state = self.state.lock();
             if state.restorable.replace(end.index) != Some(end.index) {
@@ -152,6 +181,34 @@ impl Report {
         self.metrics.archive.uploaded_bytes_total.inc_by(file.bytes);
     }
 
+    /// A check that began at this time has passed.
+    pub(super) fn checked(&self, began: SystemTime) {
+        let metric = &self.metrics.archive.checked_timestamp_seconds;
+        metric.set(timestamp(began).as_second());
+    }
+
+    pub(super) fn defect(&self, text: &str) {
+        self.metrics.archive.defects_total.inc();
+        tracing::error!(
+            url = self.url,
+            error = text,
+            "a part of the continuous backup cannot be restored"
+        );
+    }
+
+    /// Takes a sentence for each other history with the id of this cluster.
+    pub(super) fn other_lines(&self, lines: &[String]) {
+        let before = std::mem::replace(&mut self.state.lock().other_lines, lines.len());
+        self.metrics.archive.other_lines.set(lines.len() as i64);
+        if lines.len() > before {
+            tracing::error!(
+                url = self.url,
+                lines = lines.join("; "),
+                "the bucket has another history with the id of this cluster"
+            );
+        }
+    }
+
     pub(super) fn gap(&self) {
         self.metrics.archive.gaps_total.inc();
         tracing::error!(
@@ -171,6 +228,8 @@ impl Report {
         let step_name = match step {
             Step::Log => "ship the log",
             Step::Full => "write a full backup",
+            Step::Check => "check the files",
+            Step::Read => "read the full backup",
             Step::Removal => "remove old files",
         };
         match &failure {

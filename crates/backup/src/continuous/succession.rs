@@ -43,6 +43,7 @@ pub(super) enum Reason {
     Gap,
     OtherLog,
     Unreadable(Error),
+    Repair,
 }
 
 impl std::fmt::Display for Reason {
@@ -51,6 +52,7 @@ impl std::fmt::Display for Reason {
             Reason::First => f.write_str("the bucket has no backup of this cluster"),
             Reason::Gap => f.write_str("the entries after the last backup are no longer kept"),
             Reason::OtherLog => f.write_str("the last backup has another log, as after a restore"),
+            Reason::Repair => f.write_str("the last one is damaged"),
             Reason::Unreadable(error) => error.fmt(f),
         }
     }
@@ -73,8 +75,19 @@ pub(super) fn find(shared: &Shared) -> Result<Succession, Error> {
             Verdict::Unknown => return Ok(Succession::Unknown),
         }
     }
+    Ok(begin(shared, highest, reason))
+}
+
+/// Begins a generation in place of a damaged one.
+pub(super) fn begin_after(shared: &Shared, damaged: &Progress) -> Result<Succession, Error> {
+    let all = shared.archive.generations(damaged.generation.cluster)?;
+    let highest = all.into_iter().fold(damaged.generation, Ord::max);
+    Ok(begin(shared, highest.number, Reason::Repair))
+}
+
+fn begin(shared: &Shared, highest: u32, reason: Reason) -> Succession {
     let Some(applied) = catch_up(shared) else {
-        return Ok(Succession::Unknown);
+        return Succession::Unknown;
     };
     // By a request the next member recognises the generation, even if no other follows. After a
     // snapshot there may be none.
@@ -85,7 +98,7 @@ pub(super) fn find(shared: &Shared) -> Result<Succession, Error> {
         .max(shared.log.span().0);
     let progress = Progress {
         generation: Generation {
-            cluster,
+            cluster: shared.engine.cluster_id.0,
             number: highest.saturating_add(1),
             nonce: shared.engine.random.next_u64() as u32,
         },
@@ -93,7 +106,7 @@ pub(super) fn find(shared: &Shared) -> Result<Succession, Error> {
         end: None,
         full: None,
     };
-    Ok(Succession::Begins(progress, reason))
+    Succession::Begins(progress, reason)
 }
 
 fn compare(shared: &Shared, generation: Generation) -> Result<Verdict, Error> {

@@ -31,8 +31,8 @@ use super::messages::{Messages, undecodable};
 use super::reply::{self, ReplyBody};
 use super::request_body::RequestBody;
 use super::{
-    auth, cluster, compression, concurrency, downgrade, health, kv, lease, long_txn, maintenance,
-    range_stream, snapshot, status, timeline, usage, watch,
+    auth, backup, cluster, compression, concurrency, downgrade, health, kv, lease, long_txn,
+    maintenance, range_stream, snapshot, status, timeline, usage, watch,
 };
 use crate::audit::{Audited, AuditedCall};
 use crate::limits::connection::ConnectionLimits;
@@ -73,6 +73,7 @@ pub(crate) fn answer_with(
         Some(rpc) => (rpc, CallKind::Plain),
         None if path == USAGE_PATH => (Rpc::Status, CallKind::Usage),
         None if path == TIMELINE_PATH => (Rpc::Status, CallKind::Timeline),
+        None if path == WRITE_FULL_PATH => (Rpc::Snapshot, CallKind::WriteFull),
         None => return Either::Left(ready(reply::error(&unknown(path)))),
     };
     let answered = call(worker, limits, rpc, common_name, headers, body, kind);
@@ -83,6 +84,8 @@ pub(crate) fn answer_with(
 pub const USAGE_PATH: &str = "/ferrod.usage.v1.Usage/Report";
 /// The path of ferrod's own method for the revision at a time.
 pub const TIMELINE_PATH: &str = "/ferrod.usage.v1.Timeline/RevisionAt";
+/// The path of ferrod's own method for a full backup in the bucket.
+pub const WRITE_FULL_PATH: &str = "/ferrod.backup.v1.Backup/WriteFull";
 
 /// What is special about a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,6 +97,8 @@ pub(super) enum CallKind {
     Usage,
     /// The same for [`TIMELINE_PATH`].
     Timeline,
+    /// The method at [`WRITE_FULL_PATH`]. It is admitted and recorded as [`Rpc::Snapshot`].
+    WriteFull,
 }
 
 /// Answers a call from the network or from this process.
@@ -460,6 +465,9 @@ async fn route(call: &Call, body: &mut RequestBody) -> Answered {
         Rpc::Defragment => call.unary(body, maintenance::defragment).await,
         Rpc::Hash => call.unary(body, maintenance::hash).await,
         Rpc::HashKv => call.unary(body, maintenance::hash_kv).await,
+        Rpc::Snapshot if call.kind == CallKind::WriteFull => {
+            call.unary(body, backup::write_full).await
+        }
         Rpc::Snapshot => {
             let request = call.read(body).await?;
             Box::pin(snapshot::snapshot(call.clone(), request)).await

@@ -169,7 +169,8 @@ impl<'m> RunningMember<'m> {
         self.upkeep.spawn(level.run().boxed());
         // Only now is the state of this member known to be right.
         if let Some((destination, log)) = destination.zip(self.opened.applied_log.clone()) {
-            let shipping = Shipping::start(engine.clone(), log, destination);
+            let requests = self.opened.services.full_requests.clone();
+            let shipping = Shipping::start_with(engine.clone(), log, destination, requests);
             let shipping = shipping.map_err(|source| Error::system("start a thread", source))?;
             self.upkeep.spawn(shipping.keep_metrics().boxed());
             self.shipping = Some(shipping);
