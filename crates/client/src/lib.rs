@@ -91,7 +91,7 @@ pub mod proto {
     pub use ferrod_proto::authpb;
     pub use ferrod_proto::etcdserverpb::*;
     pub use ferrod_proto::mvccpb::{Event, KeyValue, event::EventType};
-    pub use ferrod_proto::usage;
+    pub use ferrod_proto::{backup, usage};
 }
 
 /// Compiles the example in the README.

@@ -1,5 +1,6 @@
 //! Maintenance calls, most of which concern a single member.
 
+use ferrod_proto::backup::{WriteFullRequest, WriteFullResponse};
 use ferrod_proto::etcdserverpb::{
     AlarmMember, AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse,
     DowngradeRequest, DowngradeResponse, HashKvRequest, HashKvResponse, HashRequest, HashResponse,
@@ -19,6 +20,8 @@ const USAGE: Method<UsageRequest, UsageResponse> =
     Method::repeatable("/ferrod.usage.v1.Usage/Report");
 const REVISION_AT: Method<RevisionAtRequest, RevisionAtResponse> =
     Method::repeatable("/ferrod.usage.v1.Timeline/RevisionAt");
+const WRITE_FULL: Method<WriteFullRequest, WriteFullResponse> =
+    Method::repeatable("/ferrod.backup.v1.Backup/WriteFull");
 const HASH: Method<HashRequest, HashResponse> =
     Method::repeatable("/etcdserverpb.Maintenance/Hash");
 const HASH_KV: Method<HashKvRequest, HashKvResponse> =
@@ -49,6 +52,12 @@ impl Client {
     pub async fn revision_at(&self, unix_micros: i64) -> Result<RevisionAtResponse, Error> {
         let request = RevisionAtRequest { unix_micros };
         self.unary(REVISION_AT, request).await
+    }
+
+    /// Asks the member that ships the continuous backup for a full backup. Call it with the ticket 0,
+    /// and then with that of the response until this has the backup. Only ferrod has this method.
+    pub async fn write_full_backup(&self, ticket: u64) -> Result<WriteFullResponse, Error> {
+        self.unary(WRITE_FULL, WriteFullRequest { ticket }).await
     }
 
     /// Hash of the whole backend of the answering member.

@@ -47,7 +47,7 @@ pub(crate) enum Command {
     Alarm(AlarmGroup),
     /// Enables, disables and inspects authentication
     Auth(AuthGroup),
-    /// Lists, restores, exports and verifies a continuous backup
+    /// Writes, lists, restores, exports and verifies a continuous backup
     Backup(BackupGroup),
     /// Runs performance and memory checks against the cluster
     Check(CheckGroup),

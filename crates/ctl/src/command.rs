@@ -49,7 +49,7 @@ use crate::session::Session;
 #[cfg(feature = "offline")]
 use backup::run as run_backup;
 #[cfg(not(feature = "offline"))]
-use offline::refuse as run_backup;
+use offline::refuse_later as run_backup;
 
 /// Runs a parsed command.
 pub(crate) async fn run(command: Command, session: &mut Session<'_, '_>) -> Result<(), Error> {
@@ -59,7 +59,7 @@ pub(crate) async fn run(command: Command, session: &mut Session<'_, '_>) -> Resu
             AlarmCommand::List(args) => alarm::list(args, session).await,
         },
         Command::Auth(auth) => auth::run(auth.command, session).await,
-        Command::Backup(backup) => run_backup(backup.command, session),
+        Command::Backup(backup) => run_backup(backup.command, session).await,
         Command::Check(check) => match check.command {
             CheckCommand::Datascale(args) => check::datascale(args, session).await,
             CheckCommand::Perf(args) => check::perf(args, session).await,

@@ -22,6 +22,8 @@ mod endpoint;
 mod fields;
 mod format;
 #[cfg(feature = "offline")]
+mod full_backup;
+#[cfg(feature = "offline")]
 mod hashkv;
 mod json;
 mod key_value;

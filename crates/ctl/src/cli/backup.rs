@@ -1,4 +1,4 @@
-//! The commands that read a continuous backup.
+//! The commands of a continuous backup.
 
 use std::ffi::OsString;
 
@@ -20,6 +20,9 @@ pub(crate) enum BackupCommand {
     /// Lists the windows of time and revisions that can be restored
     #[command(override_usage = "list <url> [options]")]
     List(BackupList),
+    /// Makes the running cluster write a full backup to its bucket, and waits for it
+    #[command(override_usage = "now [options]")]
+    Now(BackupNow),
     /// Creates a new data directory from one moment of a continuous backup
     #[command(override_usage = "restore <url> --data-dir {output dir} [options]")]
     Restore(BackupRestore),
@@ -66,6 +69,12 @@ pub(crate) struct MomentFlags {
 pub(crate) struct BackupList {
     #[command(flatten)]
     pub(crate) bucket: BucketFlags,
+    #[arg(hide = true)]
+    pub(crate) words: Vec<OsString>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct BackupNow {
     #[arg(hide = true)]
     pub(crate) words: Vec<OsString>,
 }

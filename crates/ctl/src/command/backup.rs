@@ -1,7 +1,8 @@
-//! `backup`: reads a continuous backup, without a server.
+//! `backup`: reads a continuous backup, without a server. Only `now` calls one.
 
 mod export;
 mod list;
+mod now;
 mod past;
 mod reading;
 mod restore;
@@ -15,10 +16,14 @@ use crate::Error;
 use crate::cli::BackupCommand;
 use crate::session::Session;
 
-pub(super) fn run(command: BackupCommand, session: &mut Session<'_, '_>) -> Result<(), Error> {
+pub(super) async fn run(
+    command: BackupCommand,
+    session: &mut Session<'_, '_>,
+) -> Result<(), Error> {
     match command {
         BackupCommand::Export(args) => export::run(&args, session.terminal),
         BackupCommand::List(args) => list::run(&args, session),
+        BackupCommand::Now(args) => now::run(&args, session).await,
         BackupCommand::Restore(args) => restore::run(&args, session.terminal),
         BackupCommand::Verify(args) => restore::verify(&args, session.terminal),
     }
