@@ -7,6 +7,8 @@ pub mod credentials;
 mod export;
 pub mod generations;
 pub mod handovers;
+pub mod health;
+pub mod now;
 pub mod outages;
 pub mod retention;
 pub mod shipping;

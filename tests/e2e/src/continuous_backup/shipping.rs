@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
-use ferrod_harness::s3::Condition;
+use ferrod_harness::s3::{Condition, Requests, S3Server};
 use ferrod_harness::{Cluster, Load, PATIENCE, run_test};
 
 use super::{Programs, Storage, check_data, read_data, settle, wait_shipped};
@@ -12,25 +12,18 @@ use super::{Programs, Storage, check_data, read_data, settle, wait_shipped};
 /// More than two of the intervals between full backups.
 const QUIET: Duration = Duration::from_millis(2500);
 
-/// A cluster that only reads comes to rest, although a full backup is due each second.
+/// A cluster that only reads comes to rest between checks, although a full backup is due each second.
 ///
 /// # Errors
 /// If requests keep coming, or the next write is not shipped.
-pub fn an_idle_cluster_makes_no_requests(programs: Programs) -> Result<()> {
+pub fn an_idle_cluster_makes_no_requests_between_checks(programs: Programs) -> Result<()> {
     run_test(async |folder| {
         let bucket = programs.bucket(Storage::S3, folder)?;
         let flags = ["--backup-interval=1s"];
         let cluster = programs.start(&bucket, folder, 3, &flags).await?;
         settle(&cluster).await?;
         let s3 = bucket.s3()?;
-        let at_rest = poll(PATIENCE, async || {
-            let before = s3.requests();
-            cluster.get(0, "last").await.ok()?;
-            let changed = poll(QUIET, async || (s3.requests() != before).then_some(()));
-            changed.await.is_none().then_some(before)
-        });
-        let at_rest = at_rest.await;
-        let at_rest = at_rest.with_context(|| format!("no end after {:?}", s3.requests()))?;
+        let at_rest = wait_for_rest(&cluster, s3).await?;
         let mut shipping = 0.0;
         for member in cluster.members() {
             shipping += cluster.metric(member, "ferrod_backup_shipping").await?;
@@ -44,20 +37,20 @@ pub fn an_idle_cluster_makes_no_requests(programs: Programs) -> Result<()> {
     })
 }
 
-/// Between full backups a member only uploads. The time of each upload can be restored.
+/// Between checks a member only uploads. The time of each upload can be restored.
 ///
 /// # Errors
 /// If it makes other requests, or a time gives another revision.
 pub fn steady_work_only_uploads(programs: Programs) -> Result<()> {
     run_test(async |folder| {
         let bucket = programs.bucket(Storage::S3, folder)?;
-        let cluster = programs.start(&bucket, folder, 1, &[]).await?;
-        // The listing after the first full backup is over then.
-        settle(&cluster).await?;
+        let cluster = programs
+            .start(&bucket, folder, 1, &["--backup-check-interval=1h"])
+            .await?;
         let (early, early_data) = settle(&cluster).await?;
         let early_time = bucket.check_no_gap(early).await?.last_time;
 
-        let before = bucket.s3()?.requests();
+        let before = wait_for_rest(&cluster, bucket.s3()?).await?;
         let load = Load::start(cluster.endpoints(), 2);
         for _ in 0..3 {
             load.progress(20).await?;
@@ -138,4 +131,16 @@ pub fn a_single_member_leaves_no_gap(programs: Programs) -> Result<()> {
 
 async fn put_some(cluster: &Cluster) -> Result<i64> {
     super::put_noise(cluster, 5, 100).await
+}
+
+/// Returns the requests once there are no further ones.
+async fn wait_for_rest(cluster: &Cluster, s3: &S3Server) -> Result<Requests> {
+    let at_rest = poll(PATIENCE, async || {
+        let before = s3.requests();
+        cluster.get(0, "last").await.ok()?;
+        let changed = poll(QUIET, async || (s3.requests() != before).then_some(()));
+        changed.await.is_none().then_some(before)
+    });
+    let at_rest = at_rest.await;
+    at_rest.with_context(|| format!("no end after {:?}", s3.requests()))
 }

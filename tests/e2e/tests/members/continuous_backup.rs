@@ -2,8 +2,8 @@
 
 use ferrod_harness::s3::Condition;
 use ferrod_tests::continuous_backup::{
-    Programs, accidents, credentials, generations, handovers, outages, retention, shipping,
-    standby, transfers,
+    Programs, accidents, credentials, generations, handovers, health, now, outages, retention,
+    shipping, standby, transfers,
 };
 
 use crate::{FERROCTL, FERROD};
@@ -16,8 +16,73 @@ fn programs() -> Programs<'static> {
 }
 
 #[test]
-fn an_idle_cluster_makes_no_requests() {
-    shipping::an_idle_cluster_makes_no_requests(programs()).unwrap();
+fn an_idle_cluster_makes_no_requests_between_checks() {
+    shipping::an_idle_cluster_makes_no_requests_between_checks(programs()).unwrap();
+}
+
+#[test]
+fn a_full_backup_that_is_removed_is_mended() {
+    health::an_idle_cluster_mends(programs(), "full", 0, health::Damage::Removed).unwrap();
+}
+
+#[test]
+fn a_full_backup_that_is_emptied_is_mended() {
+    health::an_idle_cluster_mends(programs(), "full", 0, health::Damage::Emptied).unwrap();
+}
+
+#[test]
+fn a_log_file_that_is_removed_is_mended() {
+    health::an_idle_cluster_mends(programs(), "log", 1, health::Damage::Removed).unwrap();
+}
+
+#[test]
+fn a_log_file_that_is_flipped_is_mended() {
+    health::an_idle_cluster_mends(programs(), "log", 1, health::Damage::Flipped).unwrap();
+}
+
+#[test]
+fn a_last_log_file_that_is_removed_is_mended() {
+    health::an_idle_cluster_mends(programs(), "log", 0, health::Damage::Removed).unwrap();
+}
+
+#[test]
+fn a_new_leader_reads_all_of_its_base() {
+    health::a_new_leader_reads_all_of_its_base(programs()).unwrap();
+}
+
+#[test]
+fn an_expired_full_backup_shortens_the_window() {
+    health::an_expired_full_backup_shortens_the_window(programs()).unwrap();
+}
+
+#[test]
+fn a_key_is_dropped_too_early() {
+    health::a_key_is_dropped_too_early(programs()).unwrap();
+}
+
+#[test]
+fn a_forgotten_key_uploads_nothing() {
+    health::a_forgotten_key_uploads_nothing(programs()).unwrap();
+}
+
+#[test]
+fn empty_lists_are_reported() {
+    health::empty_lists_are_reported(programs()).unwrap();
+}
+
+#[test]
+fn the_unit_verifies() {
+    health::the_unit_verifies(programs()).unwrap();
+}
+
+#[test]
+fn root_asks_through_any_member() {
+    now::root_asks_through_any_member(programs()).unwrap();
+}
+
+#[test]
+fn the_log_may_be_behind() {
+    now::the_log_may_be_behind(programs()).unwrap();
 }
 
 /// covers: P-B-04

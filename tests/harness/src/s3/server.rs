@@ -48,6 +48,8 @@ pub enum Condition {
     ReadOnly,
     /// Deletions get status 403.
     AppendOnly,
+    /// Lists succeed and are empty, as with a wrong addressing style.
+    EmptyLists,
     /// Uploads without a checksum get status 400.
     ObjectLock,
 }
@@ -314,6 +316,7 @@ impl Shared {
             .await?;
         let (status, code) = match (condition, operation) {
             (Condition::Overloaded, _) => (503, "SlowDown"),
+            (Condition::EmptyLists, Operation::List) => (200, "NoList"),
             (Condition::Full, _) if operation.is_upload() => (507, "StorageFull"),
             (Condition::ReadOnly, _) if operation.is_upload() => (403, "AccessDenied"),
             (Condition::ReadOnly | Condition::AppendOnly, Operation::Delete) => {
