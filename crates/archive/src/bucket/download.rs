@@ -9,11 +9,12 @@ use bytes::{Buf as _, Bytes};
 use object_store::ObjectStoreExt as _;
 use object_store::path::Path;
 
+use super::backoff::Patience;
 use super::{Bucket, Pending};
 use crate::error::Error;
 
 const PART_BYTES: u64 = 4 << 20;
-const PARTS_AHEAD: usize = 10;
+const PARTS_AHEAD: usize = 8;
 /// The first part is short and comes alone, because some readers want only the header.
 const FIRST_PART_BYTES: u64 = 256 << 10;
 
@@ -50,15 +51,16 @@ impl Download {
     }
 
     fn request_parts(&mut self) {
-        let (part_bytes, ahead) = match self.requested {
-            0 => (FIRST_PART_BYTES, 1),
-            _ => (PART_BYTES, PARTS_AHEAD),
+        let (part_bytes, ahead, patience) = match self.requested {
+            0 => (FIRST_PART_BYTES, 1, self.bucket.patience),
+            // A failure would waste the parts before it.
+            _ => (PART_BYTES, PARTS_AHEAD, Patience::Long),
         };
         while self.parts.len() < ahead && self.requested < self.length {
             let range = self.requested..self.length.min(self.requested + part_bytes);
             self.requested = range.end;
             let (store, path) = (self.bucket.store.objects(), Path::from(self.name.as_str()));
-            let mut request = self.bucket.request("read", &self.name);
+            let mut request = self.bucket.retries.request("read", &self.name, patience);
             self.parts.push_back(self.bucket.start(async move {
                 let part = request
                     .run(|| store.get_range(&path, range.clone()))
