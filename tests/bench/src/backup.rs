@@ -7,6 +7,8 @@ mod fresh_puts;
 mod loss;
 mod memory;
 mod replay;
+mod standby;
+mod transfer;
 mod writes;
 
 use std::path::PathBuf;
@@ -20,6 +22,12 @@ use crate::measure::{Demand, Measure};
 use crate::report::{show, text};
 use crate::target::{QUOTA, Size, Target};
 use bucket::{BackupBucket, BucketService};
+
+/// In megabytes.
+const EXTRA_MEMORY: Demand = Demand::Below {
+    must: 128.0,
+    aim: 64.0,
+};
 
 /// Options of the benchmark of the continuous backup.
 #[derive(Debug, Clone, clap::Args)]
@@ -56,9 +64,13 @@ pub struct Options {
     /// Length of a window of `writes` in seconds
     #[arg(long, default_value_t = 3.0)]
     seconds: f64,
-    /// Factor on the puts of `replay`, and on the data, the buffer and the load of `memory`
+    /// Factor on the puts of `replay`, on the 10 GB of `transfer`, and on the data, the buffer and the
+    /// load of `memory`
     #[arg(long, default_value_t = 1.0)]
     scale: f64,
+    /// Nodes of Kubernetes whose traffic `transfer` has
+    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u16).range(50..))]
+    nodes: u16,
     /// Folder for the data directories and the bucket, on the disk to measure
     #[arg(long)]
     dir: Option<PathBuf>,
@@ -75,6 +87,10 @@ enum BackupRow {
     Replay,
     /// Memory of a member, with the backup against without
     Memory,
+    /// Full backup and restore of a large store on `distant-s3`, without and with faults
+    Transfer,
+    /// Requests of a standby whose cluster is idle
+    Standby,
 }
 
 /// What all rows need.
@@ -140,13 +156,16 @@ impl BackupBench<'_> {
         Target::of_program(program, &self.folder.join("members"), size).await
     }
 
-    async fn measure(&self, row: BackupRow) -> Result<Vec<Compared>> {
-        match row {
-            BackupRow::Loss => loss::run(self).await,
-            BackupRow::Writes => writes::run(self).await,
-            BackupRow::Replay => replay::run(self).await,
-            BackupRow::Memory => memory::run(self).await,
-        }
+    async fn measure(&self, row: BackupRow, lines: &mut Vec<Compared>) -> Result<()> {
+        *lines = match row {
+            BackupRow::Loss => loss::run(self).await?,
+            BackupRow::Writes => writes::run(self).await?,
+            BackupRow::Replay => replay::run(self).await?,
+            BackupRow::Memory => memory::run(self).await?,
+            BackupRow::Transfer => return transfer::run(self, lines).await,
+            BackupRow::Standby => standby::run(self).await?,
+        };
+        Ok(())
     }
 }
 
@@ -171,10 +190,11 @@ pub fn run(options: &Options) -> Result<()> {
     println!("|---|---|---:|---:|---:|---|---|");
     for row in &options.only {
         let work = row.to_possible_value().expect("no row is hidden");
-        match LocalSet::new().block_on(&runtime, bench.measure(*row)) {
-            Ok(lines) => lines.iter().for_each(|line| line.print(work.get_name())),
-            Err(error) => failed.push(format!("{}: {error:#}", work.get_name())),
+        let mut lines = Vec::new();
+        if let Err(error) = LocalSet::new().block_on(&runtime, bench.measure(*row, &mut lines)) {
+            failed.push(format!("{}: {error:#}", work.get_name()));
         }
+        lines.iter().for_each(|line| line.print(work.get_name()));
     }
     ensure!(failed.is_empty(), "{}", failed.join("\n"));
     Ok(())

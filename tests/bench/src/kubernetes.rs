@@ -8,6 +8,7 @@ mod cacher;
 mod ceilings;
 mod chart;
 mod connection;
+mod large_store;
 mod objects;
 mod rows;
 mod run;
@@ -24,6 +25,7 @@ use ferrod_harness::binaries;
 use tokio::task::LocalSet;
 
 use crate::measure::Measure;
+pub(crate) use large_store::LargeStore;
 use rows::Subject;
 
 /// Options of the benchmark with the traffic of Kubernetes.

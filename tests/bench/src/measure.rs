@@ -24,6 +24,8 @@ pub(crate) enum Demand {
     AtMost { must: f64, aim: f64 },
     /// At most this value, regardless of the other server.
     Below { must: f64, aim: f64 },
+    /// At least this value, regardless of the other server.
+    Above { must: f64, aim: f64 },
 }
 
 /// How a ratio compares with its demand.
@@ -46,6 +48,7 @@ impl Demand {
             Self::AtLeast { must, aim } => ratio.map(|r| (r >= must, r >= aim))?,
             Self::AtMost { must, aim } => ratio.map(|r| (r <= must, r <= aim))?,
             Self::Below { must, aim } => value.map(|v| (v <= must, v <= aim))?,
+            Self::Above { must, aim } => value.map(|v| (v >= must, v >= aim))?,
         };
         Some(match (must, aim) {
             (_, true) => Verdict::Aim,
@@ -61,6 +64,7 @@ impl std::fmt::Display for Demand {
             Self::AtLeast { must, aim } => write!(f, "≥ {must}× ({aim}×)"),
             Self::AtMost { must, aim } => write!(f, "≤ {must}× ({aim}×)"),
             Self::Below { must, aim } => write!(f, "≤ {must} ({aim})"),
+            Self::Above { must, aim } => write!(f, "≥ {must} ({aim})"),
         }
     }
 }

@@ -2,12 +2,21 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::ValueEnum;
 use ferrod_harness::clock::poll;
-use ferrod_harness::s3::{Condition, S3Server, Seaweed};
-use ferrod_harness::{Cluster, PATIENCE, Program, binaries, programs};
+use ferrod_harness::s3::{Condition, Network, S3Server, Seaweed};
+use ferrod_harness::{Cluster, PATIENCE, Program, Setup, binaries, programs};
+
+/// The network of [`BucketService::DistantS3`].
+pub(super) const DISTANT: Network = Network {
+    delay: Duration::from_millis(30),
+    bytes_per_second: Some(50_000_000),
+    failing_share: 0.0,
+    hanging_share: 0.0,
+};
 
 /// What keeps the files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -16,6 +25,8 @@ pub(super) enum BucketService {
     File,
     /// A small S3 server in the process of the benchmark
     S3,
+    /// The same with a delay of 30 ms, and 50 MB/s for each connection
+    DistantS3,
     /// SeaweedFS
     Seaweedfs,
 }
@@ -47,6 +58,11 @@ impl BackupBucket {
             service: match service {
                 BucketService::File => StartedService::File,
                 BucketService::S3 => StartedService::S3(S3Server::start(&files)?),
+                BucketService::DistantS3 => {
+                    let server = S3Server::start(&files)?;
+                    server.set_network(DISTANT);
+                    StartedService::S3(server)
+                }
                 BucketService::Seaweedfs => StartedService::Seaweedfs(Seaweed::start(&files)?),
             },
             folder: folder.to_owned(),
@@ -72,27 +88,42 @@ impl BackupBucket {
         }
     }
 
-    /// The program with a continuous backup below this prefix.
-    pub(super) fn used_by(&self, program: Program, prefix: &str) -> Program {
-        let program = program.flag(format!("--backup-url={}", self.url(prefix)));
-        let program = self.key_flag.iter().fold(program, Program::flag);
-        let variables = self.variables().into_iter();
-        variables.fold(program, |program, (name, value)| {
-            program.variable(name, value)
-        })
+    pub(super) fn s3(&self) -> Result<&S3Server> {
+        match &self.service {
+            StartedService::S3(server) => Ok(server),
+            _ => bail!("this bucket is not on the small server"),
+        }
     }
 
-    /// Runs a command of `ferroctl backup`, and returns the revision that it has reached.
-    pub(super) fn ferroctl(&self, command: &str, prefix: &str, flags: &[String]) -> Result<i64> {
-        let output = Command::new(binaries::ferroctl()?)
-            .args(["backup", command, &self.url(prefix)])
-            .args(flags.iter().chain(&self.key_flag))
-            .envs(self.variables())
-            .output()?;
-        let said = programs::text(&output);
-        ensure!(output.status.success(), "backup {command}: {said}");
-        last_revision(&String::from_utf8_lossy(&output.stdout))
-            .with_context(|| format!("backup {command} names no revision: {said}"))
+    fn flags(&self, prefix: &str) -> impl Iterator<Item = String> {
+        std::iter::once(format!("--backup-url={}", self.url(prefix))).chain(self.key_flag.clone())
+    }
+
+    /// The program with a continuous backup below this prefix.
+    pub(super) fn used_by(&self, program: Program, prefix: &str) -> Program {
+        self.flags(prefix)
+            .fold(program, Program::flag)
+            .variables(self.variables())
+    }
+
+    /// The same for a member that exists.
+    pub(super) fn used_by_member(&self, member: Setup, prefix: &str) -> Setup {
+        let member = self.flags(prefix).fold(member, Setup::flag);
+        let variables = self.variables().into_iter();
+        variables.fold(member, |member, (name, value)| member.variable(name, value))
+    }
+
+    /// A command of `ferroctl backup`.
+    pub(super) fn command(&self, verb: &str, prefix: &str) -> Result<Command> {
+        let mut command = Command::new(binaries::ferroctl()?);
+        command.args(["backup", verb, &self.url(prefix)]);
+        command.args(&self.key_flag).envs(self.variables());
+        Ok(command)
+    }
+
+    /// Runs it with these flags, and returns the revision that it has reached.
+    pub(super) fn ferroctl(&self, verb: &str, prefix: &str, flags: &[String]) -> Result<i64> {
+        run_ferroctl(self.command(verb, prefix)?.args(flags))
     }
 
     /// Lets all requests wait, or answers them again.
@@ -115,6 +146,15 @@ impl Drop for BackupBucket {
     }
 }
 
+/// Returns the revision that the command has reached.
+pub(super) fn run_ferroctl(command: &mut Command) -> Result<i64> {
+    let output = command.output()?;
+    let said = programs::text(&output);
+    ensure!(output.status.success(), "ferroctl: {said}");
+    last_revision(&String::from_utf8_lossy(&output.stdout))
+        .with_context(|| format!("ferroctl names no revision: {said}"))
+}
+
 fn last_revision(output: &str) -> Option<i64> {
     let (_, rest) = output.lines().last()?.split_once("revision ")?;
     rest.split(|c: char| !c.is_ascii_digit())
@@ -129,6 +169,8 @@ pub(super) async fn wait_shipped(cluster: &Cluster) -> Result<i64> {
     let header = cluster.status(leader).await?.header;
     let revision = header.context("an answer has a header")?.revision;
     let shipped = poll(5 * PATIENCE, async || {
+        // Scrapes must not take the processor from the backup.
+        tokio::time::sleep(Duration::from_millis(100)).await;
         let end = cluster.metric(leader, "ferrod_backup_window_end_revision");
         (end.await.ok()? >= revision as f64).then_some(revision)
     });

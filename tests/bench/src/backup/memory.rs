@@ -12,9 +12,9 @@ use ferrod_harness::clock::now;
 
 use super::bucket::{BackupBucket, BucketService, gaps, wait_shipped};
 use super::fresh_puts::FreshPuts;
-use super::{BackupBench, Compared};
+use super::{BackupBench, Compared, EXTRA_MEMORY};
 use crate::load::{Running, finish, open_loop};
-use crate::measure::{Demand, measure};
+use crate::measure::measure;
 use crate::meter::Meter;
 use crate::target::Target;
 
@@ -66,12 +66,8 @@ pub(super) async fn run(bench: &BackupBench<'_>) -> Result<Vec<Compared>> {
     for ((peak_name, extra_name), on) in PHASES.into_iter().zip(on) {
         let off = peak(&target, wait(on.lasted)).await?;
         let (on, off) = (on.megabytes, off.megabytes);
-        let demand = Demand::Below {
-            must: 128.0,
-            aim: 32.0,
-        };
         lines.push(Compared::new(measure(peak_name, "MB", on), off));
-        lines.push(Compared::new(measure(extra_name, "MB", on - off), None).demand(demand));
+        lines.push(Compared::new(measure(extra_name, "MB", on - off), None).demand(EXTRA_MEMORY));
     }
     load.finish().await?;
     Ok(lines)
