@@ -80,6 +80,8 @@ pub(crate) enum Tool {
     Prometheus,
     /// SeaweedFS, a real S3 server
     Seaweedfs,
+    /// Azurite, the emulator of Azure Blob Storage
+    Azurite,
     /// ferrod and ferroctl of the last release without levels, built from the history
     Released,
     /// The same of the newest release
@@ -164,7 +166,12 @@ pub(crate) fn ensure(root: &Path, tool: Tool) -> Result<()> {
         Tool::Shellcheck => once(&folder, python::SHELLCHECK, |folder| {
             python::install(folder, python::SHELLCHECK)
         }),
-        Tool::Node => once(&folder, node::PACKAGES, node::install),
+        Tool::Node => once(&folder, node::CLIENTS, |folder| {
+            node::install(folder, node::CLIENTS)
+        }),
+        Tool::Azurite => once(&folder, node::AZURITE, |folder| {
+            node::install(folder, node::AZURITE)
+        }),
         Tool::Browser => once(&folder, browser::PACKAGES, browser::install),
         Tool::EtcdClient => once(&folder, etcd_client::VERSION, |folder| {
             etcd_client::install(root, folder)
@@ -272,6 +279,7 @@ pub(crate) fn folder(root: &Path, tool: Tool) -> PathBuf {
         Tool::CertManager => "cert-manager",
         Tool::Prometheus => "prometheus",
         Tool::Seaweedfs => "seaweedfs",
+        Tool::Azurite => "azurite",
         Tool::Released => "released",
         Tool::NewestRelease => "newest-release",
         Tool::SemverChecks => "semver-checks",

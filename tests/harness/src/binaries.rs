@@ -121,6 +121,15 @@ pub fn newest_release(program: &str) -> Result<PathBuf> {
     installed(folder.join(program), "newest-release")
 }
 
+/// The blob service of Azurite.
+///
+/// # Errors
+/// [`NotJudged`] when `cargo xtask install azurite` has not been run here.
+pub fn azurite() -> Result<PathBuf> {
+    let program = target_dir().join("tools/azurite/node_modules/.bin/azurite-blob");
+    installed(program, "azurite").map_err(|error| NotJudged(error.to_string()).into())
+}
+
 /// The program of SeaweedFS.
 ///
 /// # Errors

@@ -36,6 +36,7 @@
 //! - **Checks**: [`Load::add`] runs any [`Workload`], and [`check`] compares its
 //!   history with the guarantees.
 
+pub mod azurite;
 pub mod binaries;
 pub mod certificates;
 pub mod check;

@@ -1,4 +1,4 @@
-//! The JavaScript clients of the v3 and the v2 API, in a folder of their own.
+//! Packages from npm, in a folder of their own.
 
 use std::path::Path;
 use std::process::Command;
@@ -7,18 +7,26 @@ use anyhow::Result;
 
 use crate::shell;
 
-/// Names and versions of the packages.
-pub(super) const PACKAGES: &str = "etcd3@1.1.2 node-etcd@7.0.0";
+/// The JavaScript clients of the v3 and the v2 API.
+pub(super) const CLIENTS: &str = "etcd3@1.1.2 node-etcd@7.0.0";
+/// The last version that runs on Node 20.
+pub(super) const AZURITE: &str = "azurite@3.35.0";
 
 /// Installs the packages.
-pub(super) fn install(folder: &Path) -> Result<()> {
+pub(super) fn install(folder: &Path, packages: &str) -> Result<()> {
     shell::run(
         Command::new("npm")
-            .args(["install", "--silent", "--no-audit", "--no-fund"])
+            .args([
+                "install",
+                "--silent",
+                "--no-audit",
+                "--no-fund",
+                "--no-package-lock",
+            ])
             // A dependency of node-etcd would compile itself, although it contains what it needs.
             .arg("--ignore-scripts")
             .arg("--prefix")
             .arg(folder)
-            .args(PACKAGES.split(' ')),
+            .args(packages.split(' ')),
     )
 }

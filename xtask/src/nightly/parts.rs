@@ -120,7 +120,15 @@ const MIXED: &[EndToEnd] = &[
 const MIXED_JUDGES: EndToEnd = ("judges of mixed versions", "judges");
 
 /// The parts whose one suite needs tools that the others do not.
-const WITH_TOOL: [(&str, &str, EndToEnd); 7] = [
+const WITH_TOOL: [(&str, &str, EndToEnd); 8] = [
+    (
+        "bucket-azurite",
+        "azurite",
+        (
+            "any revision on Azurite",
+            "any-revision --storage=azurite --large --seed=301 --seeds=12",
+        ),
+    ),
     (
         "bucket-seaweedfs",
         "seaweedfs",

@@ -47,7 +47,8 @@ pub struct Options {
     /// Random revisions that are restored, besides the first and the last of each window
     #[arg(long, default_value_t = 10)]
     pub revisions: usize,
-    /// Also restore a full backup that is uploaded in parts, and one that follows a snapshot
+    /// Also restore a full backup that is uploaded in parts, and one that follows a snapshot, and
+    /// remove old files
     #[arg(long)]
     pub large: bool,
     /// The server to test; ferrod if not given
@@ -73,6 +74,8 @@ pub fn run(options: &Options) -> Result<()> {
         println!("a full backup in parts came back");
         handovers::a_leader_begins_after_a_snapshot(programs, options.storage)?;
         println!("a backup began after a snapshot");
+        transfers::old_files_are_removed(programs, options.storage)?;
+        println!("old files were removed");
     }
     let storage = options.storage.to_possible_value();
     let storage = storage.context("each storage has a name")?;

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
+use ferrod_harness::azurite::Azurite;
 use ferrod_harness::certificates::Certificates;
 use ferrod_harness::programs::text;
 use ferrod_harness::s3::{Condition, S3Server, Seaweed};
@@ -23,6 +24,8 @@ pub enum Storage {
     S3,
     /// SeaweedFS, from `cargo xtask install seaweedfs`
     Seaweedfs,
+    /// Azurite, from `cargo xtask install azurite`
+    Azurite,
 }
 
 enum Server {
@@ -33,6 +36,7 @@ enum Server {
     },
     S3(S3Server),
     Seaweed(Seaweed),
+    Azurite(Azurite),
 }
 
 /// A bucket with all that a program needs to use it.
@@ -79,6 +83,7 @@ impl Bucket {
             }
             Storage::S3 => Server::S3(S3Server::start(&directory)?),
             Storage::Seaweedfs => Server::Seaweed(Seaweed::start(&directory)?),
+            Storage::Azurite => Server::Azurite(Azurite::start(&directory)?),
         };
         Ok(Bucket::on(server, ferroctl))
     }
@@ -96,6 +101,7 @@ impl Bucket {
                 (format!("file://{}", directory.display()), Vec::new())
             }
             Server::S3(server) => (server.url(), server.env()),
+            Server::Azurite(server) => (server.url(), server.env()),
             Server::Seaweed(server) => (server.url(), server.env()),
         };
         Bucket {
@@ -160,6 +166,7 @@ impl Bucket {
             (Server::S3(server), false) => server.set(Condition::Healthy),
             (Server::Seaweed(server), true) => server.pause(),
             (Server::Seaweed(server), false) => server.resume(),
+            (Server::Azurite(server), is_out) => server.set_paused(is_out),
         }
     }
 

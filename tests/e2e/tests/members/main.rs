@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod access;
+mod bucket_network;
 mod clusters;
 mod continuous_backup;
 mod directories;

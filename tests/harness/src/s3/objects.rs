@@ -1,7 +1,7 @@
 //! The objects of the small server. s3s-fs stores them as files; where it answers otherwise than S3,
 //! or too slowly for gigabytes, this module does.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind, Read as _, Seek as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,7 +32,11 @@ pub(super) struct Objects {
     root: PathBuf,
     uploads_begun: AtomicU64,
     pub(super) uploads: Uploads,
+    pub(super) listed_only: ListedOnly,
 }
+
+/// Keys that are listed, and have no file.
+pub(super) type ListedOnly = Arc<Mutex<BTreeSet<String>>>;
 
 /// The unfinished uploads, by their ids.
 pub(super) type Uploads = Arc<Mutex<BTreeMap<String, Multipart>>>;
@@ -48,6 +52,7 @@ impl Objects {
             root: root.to_owned(),
             uploads_begun: AtomicU64::new(0),
             uploads: Uploads::default(),
+            listed_only: ListedOnly::default(),
         })
     }
 
@@ -90,6 +95,7 @@ impl S3 for Objects {
         check_bucket(&request.input.bucket)?;
         let mut objects = Vec::new();
         collect(&self.folder, "", &mut objects).map_err(S3Error::internal_error)?;
+        objects.extend(candidates(&lock(&self.listed_only), &request.input));
         Ok(S3Response::new(page(objects, request.input)))
     }
 
@@ -253,6 +259,31 @@ fn collect(folder: &Path, prefix: &str, objects: &mut Vec<Object>) -> io::Result
         });
     }
     Ok(())
+}
+
+/// Enough of these keys for a page and its end. Of a folder, one key is enough.
+fn candidates(keys: &BTreeSet<String>, input: &ListObjectsV2Input) -> Vec<Object> {
+    let prefix = input.prefix.as_deref().unwrap_or_default();
+    let after = (input.continuation_token.as_deref()).or(input.start_after.as_deref());
+    let mut from = format!("{}\0", after.unwrap_or_default().max(prefix));
+    let next = || {
+        let key = keys.range(from.clone()..).next()?;
+        from = match key.strip_prefix(prefix)?.split_once('/') {
+            Some((folder, _)) if input.delimiter.is_some() => {
+                format!("{prefix}{folder}/{}", char::MAX)
+            }
+            _ => format!("{key}\0"),
+        };
+        Some(Object {
+            key: Some(key.clone()),
+            last_modified: Some(std::time::UNIX_EPOCH.into()),
+            size: Some(1000),
+            ..Object::default()
+        })
+    };
+    std::iter::from_fn(next)
+        .take(PAGE_MAX as usize + 1)
+        .collect()
 }
 
 /// The response to a listing. Its token is the last key that it has covered.

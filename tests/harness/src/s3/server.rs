@@ -24,7 +24,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 
 use super::faults::{Fault, Faults, Network, Operation};
-use super::objects::{Objects, Uploads};
+use super::objects::{ListedOnly, Objects, Uploads};
 use super::throttle::{Throttled, Traffic};
 use super::{ACCESS_KEY, BUCKET, PREFIX, SECRET_KEY, lock};
 use crate::{block_on, free_port};
@@ -88,6 +88,7 @@ pub struct S3Server {
     root: PathBuf,
     port: u16,
     uploads: Uploads,
+    listed_only: ListedOnly,
     shared: Arc<Shared>,
     /// `None` while it is away.
     listening: Mutex<Option<Listening>>,
@@ -129,13 +130,14 @@ impl S3Server {
 
     fn new(folder: &Path, tls: Option<Arc<ServerConfig>>) -> Result<S3Server> {
         let objects = Objects::open(folder)?;
-        let uploads = objects.uploads.clone();
+        let (uploads, listed_only) = (objects.uploads.clone(), objects.listed_only.clone());
         let mut service = S3ServiceBuilder::new(objects);
         service.set_auth(SimpleAuth::from_single(ACCESS_KEY, SECRET_KEY));
         let server = S3Server {
             root: folder.to_owned(),
             port: free_port()?,
             uploads,
+            listed_only,
             shared: Arc::new(Shared {
                 service: service.build(),
                 tls,
@@ -169,6 +171,12 @@ impl S3Server {
     /// The folder with the objects below [`S3Server::url`], as plain files that a test may change.
     pub fn directory(&self) -> PathBuf {
         self.root.join(BUCKET).join(PREFIX)
+    }
+
+    /// Adds names below [`S3Server::url`] that only lists show. They cost no files.
+    pub fn list_also(&self, names: impl IntoIterator<Item = String>) {
+        let keys = names.into_iter().map(|name| format!("{PREFIX}/{name}"));
+        lock(&self.listed_only).extend(keys);
     }
 
     /// The requests since its start.
