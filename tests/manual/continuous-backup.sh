@@ -15,6 +15,7 @@ await has_revision 1
 ferroctl put first 1
 ferroctl put second 2
 await has_revision 3
+block 'backup now'
 
 block 'backup verify'
 prints '"revision":2,' etcdutl snapshot status moment.db --write-out=json
