@@ -161,6 +161,9 @@ spec:
             # For `kubectl exec ferrod-0 -- ferroctl ...`.
             - name: ETCDCTL_ENDPOINTS
               value: https://localhost:2379
+            # For its temporary files. With an emptyDir, `kubectl drain` would refuse to evict the pod.
+            - name: TMPDIR
+              value: /var/backups/ferrod
             - name: ETCDCTL_CACERT
               value: /etc/ferrod/server/ca.crt
             - name: ETCDCTL_CERT

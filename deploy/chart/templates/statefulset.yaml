@@ -110,6 +110,9 @@ spec:
             # For `kubectl exec {{ $name }}-0 -- ferroctl ...`.
             - name: ETCDCTL_ENDPOINTS
               value: {{ $scheme }}://localhost:2379
+            # For its temporary files. With an emptyDir, `kubectl drain` would refuse to evict the pod.
+            - name: TMPDIR
+              value: {{ if $ownBackups }}/var/backups/ferrod{{ else }}/var/lib/ferrod{{ end }}
             {{- if .Values.tls.enabled }}
             - name: ETCDCTL_CACERT
               value: /etc/ferrod/server/ca.crt
@@ -154,9 +157,6 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/ferrod
-            # For `ferroctl undo` and `ferroctl backup verify`.
-            - name: tmp
-              mountPath: /tmp
             {{- if .Values.backups.enabled }}
             - name: backups
               mountPath: /var/backups/ferrod
@@ -173,8 +173,6 @@ spec:
             {{- . | nindent 12 }}
             {{- end }}
       volumes:
-        - name: tmp
-          emptyDir: {}
         {{- if and .Values.backups.enabled .Values.backups.existingClaim }}
         - name: backups
           persistentVolumeClaim:

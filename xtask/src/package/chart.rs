@@ -19,7 +19,9 @@ const MANIFESTS: [(&str, &[&str]); 2] = [
 ];
 
 /// What `ci/bucket-values.yaml` must render, with one space between words.
-const ONCE: [&str; 4] = [
+const ONCE: [&str; 6] = [
+    "- name: tmp mountPath: /tmp",
+    "- name: TMPDIR",
     r#"- "--backup-url=s3://backups/ferrod""#,
     "- --backup-interval=6h - --backup-keep=720h",
     r#"schedule: "17 3 * * *""#,
@@ -27,9 +29,8 @@ const ONCE: [&str; 4] = [
 ];
 
 /// What it must render both for the members and for the trial restore.
-const OF_THE_BUCKET: [&str; 12] = [
+const OF_THE_BUCKET: [&str; 11] = [
     r#"s3://backups/ferrod""#,
-    "- name: tmp mountPath: /tmp",
     "readOnlyRootFilesystem: true",
     r#"- "--backup-endpoint=https://127.0.0.1:9000""#,
     r#"envFrom: - secretRef: name: "bucket-credentials""#,
