@@ -1,6 +1,6 @@
-//! Why a member refuses writes: `ferrod_server_writes_refused`.
+//! What needs an operator: why a member refuses writes, and which etcd members differ from it.
 
-use prometheus::IntGauge;
+use prometheus::{IntGauge, IntGaugeVec};
 
 use crate::registrar::Registrar;
 
@@ -95,9 +95,12 @@ impl Outage {
     }
 }
 
-/// One series for each [`Outage`].
+/// One series for each [`Outage`], and for each etcd that differs.
 #[derive(Debug)]
-pub struct OutageMetrics([(Outage, IntGauge); Outage::ALL.len()]);
+pub struct OutageMetrics {
+    causes: [(Outage, IntGauge); Outage::ALL.len()],
+    differing_etcds: IntGaugeVec,
+}
 
 impl OutageMetrics {
     pub(crate) fn new(r: &Registrar<'_>) -> OutageMetrics {
@@ -106,14 +109,27 @@ impl OutageMetrics {
             "1 for the worst cause for which writes through this member fail.",
             &["cause", "reason"],
         );
-        OutageMetrics(
-            Outage::ALL.map(|outage| (outage, family.with_label_values(&outage.labels()))),
-        )
+        OutageMetrics {
+            causes: Outage::ALL.map(|outage| (outage, family.with_label_values(&outage.labels()))),
+            differing_etcds: r.gauges(
+                "ferrod_server_etcd_member_differs",
+                "1 for each etcd member whose keys differ from those of this member.",
+                &["member"],
+            ),
+        }
+    }
+
+    /// Shows exactly the members with these ids as differing.
+    pub fn show_differing_etcds(&self, members: impl Iterator<Item = String>) {
+        self.differing_etcds.reset();
+        for member in members {
+            self.differing_etcds.with_label_values(&[member]).set(1);
+        }
     }
 
     /// Shows this outage, or none.
     pub fn show(&self, worst: Option<Outage>) {
-        for (outage, series) in &self.0 {
+        for (outage, series) in &self.causes {
             series.set(i64::from(worst == Some(*outage)));
         }
     }
@@ -121,7 +137,7 @@ impl OutageMetrics {
     /// The outage that is shown.
     #[must_use]
     pub fn shown(&self) -> Option<Outage> {
-        let shown = self.0.iter().find(|(_, series)| series.get() == 1);
+        let shown = self.causes.iter().find(|(_, series)| series.get() == 1);
         shown.map(|(outage, _)| *outage)
     }
 }

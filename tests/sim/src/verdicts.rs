@@ -55,6 +55,7 @@ pub(crate) fn run(seed: u64, mutant: Option<TableMutant>, aloud: bool) -> Result
         plan,
         members,
         random,
+        keeps_leader: seed.is_multiple_of(3),
         mutant,
         aloud,
         step: 0,
@@ -70,6 +71,8 @@ struct Cluster {
     plan: Plan,
     members: BTreeMap<MemberId, Member>,
     random: fastrand::Rng,
+    /// Whether a leader stays for as long as it runs, so that no check can wait for the next one.
+    keeps_leader: bool,
     mutant: Option<TableMutant>,
     aloud: bool,
     step: u32,
@@ -114,7 +117,9 @@ impl Cluster {
         let leader = self.log.leader;
         if running.len() <= voters.count() / 2 {
             self.log.leader = MemberId::NONE;
-        } else if !running.contains(&leader) || self.step.is_multiple_of(STEPS_PER_LEADER) {
+        } else if !running.contains(&leader)
+            || (!self.keeps_leader && self.step.is_multiple_of(STEPS_PER_LEADER))
+        {
             self.log.leader = running
                 .iter()
                 .copied()

@@ -196,6 +196,14 @@ impl CorruptionChecker {
                 "this member has the same members as etcd"
             ),
             Report::Difference { meaning, answers } => tracing::error!(answers, "{meaning}"),
+            Report::DifferingEtcds(members) => {
+                let ids = members.iter().map(MemberId::to_string);
+                self.engine.metrics.outage.show_differing_etcds(ids);
+            }
+            Report::Uncompared => tracing::warn!(
+                "this member has not been compared with etcd, because a hash would stall the leader; start another member, or run \
+                 `ferroctl move-leader`"
+            ),
             Report::Waiting(reason) => tracing::warn!(reason, "serving no client yet"),
         }
     }

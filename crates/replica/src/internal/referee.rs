@@ -6,7 +6,7 @@
 //!
 //! Four rules hold, which `Referee::act` asserts:
 //!
-//! 1. One sample decides nothing, and no check may stall a leader.
+//! 1. One sample decides nothing, and an etcd that leads is the last resort (`etcd_leader.rs`).
 //! 2. A member that is wrong is fenced. It keeps its log and its vote, and each judges only itself.
 //! 3. `CORRUPT` stops everybody, so only a voter raises it, and only if no majority agrees or the
 //!    operator has enabled etcd's checks.
@@ -16,6 +16,7 @@
 
 mod admission;
 mod agenda;
+mod etcd_leader;
 mod evidence;
 mod inquiry;
 mod member_lists;
@@ -97,6 +98,10 @@ pub enum Report {
         /// The answers of the members.
         answers: String,
     },
+    /// All etcds that are now known to have other keys. Nothing but an operator repairs them.
+    DifferingEtcds(Vec<MemberId>),
+    /// Nobody but an etcd leader could be compared with this member, and the store is too large for that.
+    Uncompared,
     /// What the member waits for before it serves.
     Waiting(&'static str),
 }
@@ -123,6 +128,10 @@ pub struct Referee {
     has_matched_majority: bool,
     /// The members that have had the same keys as this one, at any time in this run.
     once_equal: BTreeSet<MemberId>,
+    /// The members whose keys are confirmed to differ from those of this one, and have not agreed since.
+    differing: BTreeSet<MemberId>,
+    /// The last [`Report::DifferingEtcds`].
+    reported_etcds: Vec<MemberId>,
     actions: Vec<Action>,
 }
 
@@ -138,6 +147,8 @@ impl Referee {
             admission: Admission::default(),
             has_matched_majority: false,
             once_equal: BTreeSet::new(),
+            differing: BTreeSet::new(),
+            reported_etcds: Vec::new(),
             actions: Vec::new(),
         }
     }
@@ -153,6 +164,7 @@ impl Referee {
             Input::Accused(hash) => self.open_accusation(hash),
         }
         if self.phase != Phase::Stopped && situation.members.contains_key(&self.settings.member) {
+            self.report_etcds(situation);
             self.open_checks(situation);
             self.admit(situation);
             self.hand_over(situation);
@@ -181,9 +193,12 @@ impl Referee {
         let own = self.settings.member;
         let is_confirmed = self.inquiries.iter().any(Inquiry::is_confirmed);
         match &action {
-            Action::Ask(_, member, Question::Keys(_)) => assert!(
-                !situation.is_leading_etcd(*member) || agenda::is_tiny(situation),
-                "a hash would stall the leader"
+            Action::Ask(check, member, Question::Keys(_)) => assert!(
+                !situation.is_leading_etcd(*member)
+                    || situation.bytes <= LARGE_BYTES
+                    || self.inquiry(*check).is_tied
+                    || self.settings.is_fenced,
+                "a hash would stall the leader of members that agree"
             ),
             Action::Serve => {
                 assert!(

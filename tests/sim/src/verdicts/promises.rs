@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use ferrod_node::MemberId;
 use ferrod_recovery::internal::Purpose;
-use ferrod_replica::internal::referee::{Action, Began, Question};
+use ferrod_replica::internal::referee::{Action, Began, LARGE_BYTES, Question};
 
 use super::Cluster;
 use super::member::{Member, State};
@@ -15,8 +15,14 @@ impl Cluster {
         match action {
             Action::Ask(_, asked, Question::Keys(_)) => {
                 let is_leading_etcd = *asked == self.log.leader && self.members[asked].is_etcd;
+                let etcds = self
+                    .members
+                    .values()
+                    .filter(|member| member.is_etcd && member.process.is_some());
+                let is_last_resort =
+                    plan.fault != Fault::None || (etcds.count() <= 1 && plan.bytes <= LARGE_BYTES);
                 ensure!(
-                    !is_leading_etcd || plan.bytes <= TINY_BYTES,
+                    !is_leading_etcd || plan.bytes <= TINY_BYTES || is_last_resort,
                     "{id} stalls the leader"
                 );
             }

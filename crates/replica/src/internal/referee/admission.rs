@@ -18,10 +18,11 @@ const ETCD_ATTEMPTS_MAX: u32 = 3;
 const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
 const FOR_PROOF: &str = "this member is fenced: it votes, but serves no client until a majority has the same state, or a ferrod \
-    member of that majority can send its own. An etcd leader is not asked, so `ferroctl move-leader` may settle it. Otherwise \
-    keep its directory, run `ferroctl member remove`, and add it again with an empty one";
-const FOR_AHEAD: &str =
-    "waiting for the members that may have data which this one lacks; start them";
+    member of that majority can send its own. Start the members that are down. If it stays fenced, keep its directory, \
+    run `ferroctl member remove`, and add it again with an empty one";
+const FOR_AHEAD: &str = "waiting for the members that may have data which this one lacks; start them. If they are lost or \
+    wrong, run `ferroctl member remove` for them at a member that serves; if they are right, replace this one. If they are \
+    lost and no member serves, stop all members and delete member/unconfirmed on each";
 const FOR_DECISION: &str =
     "waiting for enough members to decide a difference; start those that are down";
 const FOR_SUMMARY: &str =
@@ -32,6 +33,7 @@ const FOR_HASHES: &str = "waiting for the hashes of other members";
 #[derive(Debug, Default)]
 pub(super) struct Admission {
     pub(super) start: Start,
+    pub(super) started_at: Duration,
     /// Whether the latest summaries let the member serve.
     pub(super) has_passed_summaries: bool,
     /// Whether they are as much proof of equality as summaries can be.
@@ -42,6 +44,7 @@ pub(super) struct Admission {
     held_at: Duration,
     report_due: Duration,
     has_reported_ahead: bool,
+    has_reported_uncompared: bool,
 }
 
 impl Referee {
@@ -50,6 +53,7 @@ impl Referee {
         self.phase = Phase::Starting;
         self.admission = Admission {
             start,
+            started_at: situation.now,
             held_at: situation.now,
             report_due: situation.now + UNANSWERED_MAX,
             ..Admission::default()
@@ -75,6 +79,13 @@ impl Referee {
 
     /// Serves, or says why not.
     pub(super) fn admit(&mut self, situation: &Situation) {
+        let is_uncompared = self.phase == Phase::Serving
+            && situation.bytes > LARGE_BYTES
+            && self.has_only_leader(situation)
+            && self.has_tried_others(situation);
+        if is_uncompared && !std::mem::replace(&mut self.admission.has_reported_uncompared, true) {
+            self.act(Action::Report(Report::Uncompared), situation);
+        }
         if self.phase != Phase::Starting {
             return;
         }
@@ -111,7 +122,7 @@ impl Referee {
         let awaits_own = (hashes_first || is_strict || self.admission.start.is_unconfirmed)
             && is_pending(own, 1);
         let awaits_etcd = hashes_first
-            && situation.following_etcd().is_some()
+            && (situation.following_etcd().is_some() || self.needs_leader(Check::Etcd, situation))
             && is_pending(etcd, ETCD_ATTEMPTS_MAX);
         let has_doubt =
             |check: &Check| *check != Check::Members && self.inquiry(*check).has_doubt();

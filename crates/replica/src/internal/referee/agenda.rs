@@ -7,13 +7,8 @@ use ferrod_node::{LogIndex, MemberId};
 
 use super::inquiry::PAUSE;
 use super::round::Round;
-use super::{
-    Action, Began, Check, KeyHash, Phase, Question, Referee, RefereeMutant, Roles, Situation,
-    Witness,
-};
+use super::{Action, Began, Check, KeyHash, Phase, Question, Referee, Roles, Situation, Witness};
 
-/// Bytes of rows that an etcd hashes well within an election timeout, even from a cold disk.
-const TINY_BYTES: u64 = 1 << 20;
 /// An etcd that is asked before its compaction has ended scans its whole store in vain. So it gets a
 /// second for each so many bytes.
 const COMPACTED_BYTES_PER_SECOND: u64 = 16 << 20;
@@ -44,10 +39,6 @@ pub(super) struct Agenda {
     successor: (MemberId, Duration),
     /// The leader and the members at the last input.
     seen: (MemberId, BTreeMap<MemberId, Witness>),
-}
-
-pub(super) fn is_tiny(situation: &Situation) -> bool {
-    situation.bytes <= TINY_BYTES
 }
 
 /// Whether a period has passed. The first begins with the first call.
@@ -151,7 +142,9 @@ impl Referee {
                 && !self.settings.is_fenced
             {
                 // There is no other ferrod, and the etcds have a check of their own.
-                self.inquiry_mut(check).close();
+                if !self.expects_witness(situation) {
+                    self.inquiry_mut(check).close();
+                }
                 continue;
             }
             let Some(question) = self.question(check, &awaited, situation) else {
@@ -177,7 +170,11 @@ impl Referee {
             Check::Members => true,
             _ if self.phase == Phase::CatchingUp => false,
             _ if self.inquiry(check).suspicion.is_some() => true,
-            Check::Etcd => !self.settings.is_fenced && situation.following_etcd().is_some(),
+            Check::Etcd if self.settings.is_fenced => false,
+            Check::Etcd => {
+                situation.following_etcd().is_some()
+                    || (self.needs_leader(check, situation) && self.has_tried_others(situation))
+            }
             Check::Start if self.phase == Phase::Starting => {
                 self.admission.has_passed_summaries || situation.is_mixed()
             }
@@ -191,8 +188,7 @@ impl Referee {
     fn witnesses(&self, check: Check, situation: &Situation) -> BTreeSet<MemberId> {
         let (inquiry, start) = (self.inquiry(check), self.admission.start);
         let needs_all = inquiry.suspicion.is_some() || self.settings.is_fenced;
-        let needs_leader = (is_tiny(situation) && (inquiry.is_tied || self.settings.is_fenced))
-            || RefereeMutant::LeadingEtcdAsked.is_on();
+        let needs_leader = self.needs_leader(check, situation);
         // Any voter may lead by the time that the question arrives.
         let hands_over = self.settings.is_fenced && situation.leader == self.settings.member;
         let joins = self.phase == Phase::Starting && start.is_unconfirmed && !start.is_strict;

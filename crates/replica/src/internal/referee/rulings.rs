@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use ferrod_node::{LogIndex, MemberId};
 
-use super::agenda::is_tiny;
 use super::inquiry::{PAUSE, UNDECIDED_MAX};
 use super::round::{Round, Standing};
 use super::{
@@ -21,8 +20,6 @@ const OTHERS_DIFFER: &str = "found data inconsistency: members differ from the m
     member must be removed and added again";
 const UNDECIDED: &str =
     "found data inconsistency: members differ, and it is not known which are right";
-const LEADER_DECIDES: &str = "found data inconsistency: members differ, and it is not known which are right; an etcd leader is not \
-    asked, so run `ferroctl move-leader`";
 const KEEPS_BACKUP: &str = "this member keeps its data: it may have a restored backup that the majority lacks; upgrade all members";
 const STAYS_FENCED: &str = "found data inconsistency with peers again; this member stays fenced";
 const OTHER_MEMBERS: &str = "this member has other members than etcd, and stays because the etcds have no quorum without ferrod; \
@@ -89,10 +86,14 @@ impl Referee {
         let ((standing, right), now) = (round.judge(), situation.now);
         let agreeing = round.agreeing();
         self.once_equal.extend(&agreeing);
+        self.differing.retain(|id| !agreeing.contains(id));
         if !agreeing.is_empty() {
             self.act(Action::Report(Report::Equal(hash, agreeing)), situation);
         }
         let is_confirmed = self.inquiry_mut(check).note(round, standing, now);
+        if is_confirmed {
+            self.differing.extend(round.differing());
+        }
         if check == Check::Start {
             let is_proof = round.is_proof() || RefereeMutant::UnknownTakenForEqual.is_on();
             self.admission.has_equal_keys = is_proof && !self.inquiry(check).has_doubt();
@@ -118,7 +119,10 @@ impl Referee {
             check == Check::Start && self.settings.is_fenced && !self.admission.has_equal_keys;
         match outcome {
             Outcome::Settled if !lacks_proof => self.inquiry_mut(check).close(),
-            _ => self.inquiry_mut(check).back_off(now),
+            _ => {
+                self.inquiry_mut(check).back_off(now);
+                self.rest_leader(check, round, situation);
+            }
         }
     }
 
@@ -229,12 +233,19 @@ impl Referee {
         }
         let (agreeing, differing) = (round.agreeing(), round.differing());
         let has_etcd = |members: &[MemberId]| members.iter().any(|id| situation.is_etcd(*id));
+        let suspicion = self.inquiry(check).suspicion.as_ref();
+        let is_overdue =
+            suspicion.is_some_and(|suspicion| situation.now >= suspicion.since + UNDECIDED_MAX);
         // With its answer there might be a majority.
-        let has_spared_etcd = situation
-            .connected()
-            .any(|id| situation.is_etcd(id) && !round.answers.contains_key(&id));
-        let lacks_leader = has_spared_etcd && check != Check::Summaries;
-        if lacks_leader && is_tiny(situation) && !self.inquiry(check).is_tied {
+        let is_missed = |id: MemberId| match round.answers.get(&id) {
+            Some(answer) => !answer.counts() && !is_overdue,
+            None => true,
+        };
+        if check != Check::Summaries
+            && situation
+                .connected()
+                .any(|id| situation.is_etcd(id) && is_missed(id))
+        {
             self.inquiry_mut(check).is_tied = true;
             return Outcome::Open;
         }
@@ -243,7 +254,8 @@ impl Referee {
             && !differing.iter().any(|id| self.once_equal.contains(id));
         let is_dispensable = self.phase != Phase::Serving
             || !situation.votes(round.own)
-            || (agreeing.is_empty() && (lacks_leader || check == Check::Etcd));
+            || (agreeing.is_empty()
+                && (situation.is_etcd(situation.leader) || check == Check::Etcd));
         let gives_way =
             is_dispensable && !is_vouched_for && has_etcd(&differing) && !has_etcd(&agreeing);
         // Its accuser has reached a majority that this member does not reach.
@@ -252,25 +264,13 @@ impl Referee {
         if gives_way || is_accused || self.settings.is_fenced {
             return self.fence(check, round, Vec::new(), situation);
         }
-        let is_first = self.report(
-            check,
-            if lacks_leader {
-                LEADER_DECIDES
-            } else {
-                UNDECIDED
-            },
-            round,
-            situation,
-        );
+        let is_first = self.report(check, UNDECIDED, round, situation);
         let lacks_summaries = check == Check::Summaries && situation.is_mixed();
         if is_first && lacks_summaries {
             let by_keys = self.inquiry_mut(Check::Requested);
             (by_keys.is_open, by_keys.is_tied) = (true, true);
         }
-        let suspicion = self.inquiry(check).suspicion.as_ref();
-        let is_overdue =
-            suspicion.is_some_and(|suspicion| situation.now >= suspicion.since + UNDECIDED_MAX);
-        if lacks_leader || !(round.is_complete() || is_overdue) {
+        if !(round.is_complete() || is_overdue) {
             return Outcome::Open;
         }
         let is_among_voters =
@@ -390,6 +390,18 @@ impl Referee {
             situation,
         );
         self.act(Action::Stop(last_words), situation);
+    }
+
+    /// Reports when other etcds differ than before. The word of a fenced member does not count.
+    pub(super) fn report_etcds(&mut self, situation: &Situation) {
+        self.differing
+            .retain(|id| situation.members.contains_key(id));
+        let counts = |id: &MemberId| situation.is_etcd(*id) && !self.settings.is_fenced;
+        let etcds: Vec<_> = self.differing.iter().copied().filter(counts).collect();
+        if etcds != self.reported_etcds {
+            self.reported_etcds.clone_from(&etcds);
+            self.act(Action::Report(Report::DifferingEtcds(etcds)), situation);
+        }
     }
 
     /// Reports each difference once. Returns whether it was new.

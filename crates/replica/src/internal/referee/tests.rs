@@ -34,6 +34,7 @@ impl<'t> Trace<'t> {
                 self.situation.leader = id(count);
             }
             ["leader", leader] => self.situation.leader = id(leader),
+            ["remove", member] => drop(self.members.remove(&id(member))),
             ["start", ref words @ ..] => self.start(words),
             ["compact"] => {
                 self.situation.compactions = vec![HashPoint {
@@ -167,6 +168,11 @@ fn describe(action: &Action) -> Option<String> {
         Action::Stop(_) => "stop".to_owned(),
         Action::Report(Report::Difference { .. }) => "report".to_owned(),
         Action::Report(Report::Waiting(_)) => "say why it waits".to_owned(),
+        Action::Report(Report::Uncompared) => "say that it is not compared".to_owned(),
+        Action::Report(Report::DifferingEtcds(etcds)) => format!(
+            "etcds {:?} differ",
+            etcds.iter().map(|id| id.0).collect::<Vec<_>>()
+        ),
         Action::Ask(..) | Action::Report(_) => return None,
     })
 }
