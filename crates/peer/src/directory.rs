@@ -13,6 +13,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, mpsc, watch};
 use tonic::transport::Channel;
 
+use super::before_restore::Objection;
 use super::inbox::Inbox;
 use super::kinds::PeerKinds;
 use super::lane::Lane;
@@ -48,8 +49,9 @@ pub struct Peer {
     etcd_streams: [Mutex<Option<mpsc::Sender<Bytes>>>; 2],
     /// Held while a message is read that the peer has posted.
     pub(crate) posting: tokio::sync::Mutex<()>,
-    /// The last reason for which it was refused before it had a link.
+    /// The last reason for which it was refused.
     complaint: Mutex<String>,
+    pub(crate) objection: Objection,
     /// Signals that a connection attempt is likely to succeed now.
     retries: [Notify; 2],
     /// Whether entries were dropped since the last report.
@@ -245,6 +247,7 @@ impl Peer {
             etcd_streams: Default::default(),
             posting: tokio::sync::Mutex::default(),
             complaint: Mutex::default(),
+            objection: Objection::default(),
             retries: [Notify::new(), Notify::new()],
             lost: AtomicBool::new(false),
             lost_count: AtomicU64::new(0),

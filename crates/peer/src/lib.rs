@@ -39,6 +39,7 @@ pub mod internal;
 pub mod waiting;
 
 mod backoff;
+mod before_restore;
 mod caller;
 mod context;
 mod dial;

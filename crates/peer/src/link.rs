@@ -165,6 +165,7 @@ impl PeerLink {
             Err(error) => return error,
         };
         *welcomed = true;
+        self.peer.objection.withdraw();
         self.context.meet_ferrod(&self.peer);
         self.context.newcomer.accepted_by(self.peer.id);
         self.last_error.clear();
@@ -343,16 +344,27 @@ impl PeerLink {
     }
 
     async fn refused(&mut self, refusal: &Refusal) {
-        if refusal.reason() == Reason::Removed && refusal.cluster == self.context.cluster_id.0 {
+        let is_own = refusal.cluster == self.context.cluster_id.0;
+        let is_too_old = ClusterLevel(refusal.cluster_level) > ClusterLevel::SUPPORTED;
+        let stops = is_too_old
+            || matches!(
+                refusal.reason(),
+                Reason::Removed | Reason::LostData | Reason::RolledBack
+            );
+        if is_own && stops && !self.context.believes(&self.peer).await {
+            self.log_error(&format!(
+                "it may have the data from before a restore; if so, restore or replace it. It says: {}", refusal.text));
+            return;
+        }
+        if is_own && refusal.reason() == Reason::Removed {
             self.context.removed.send_replace(true);
             return;
         }
-        let is_own = refusal.cluster == self.context.cluster_id.0;
         if refusal.reason() == Reason::LostData && is_own && self.context.newcomer.is_newcomer() {
             let text = newcomer::has_lived(self.context.local);
             self.context.fatal.send_replace(Some(text));
         }
-        if is_own && ClusterLevel(refusal.cluster_level) > ClusterLevel::SUPPORTED {
+        if is_own && is_too_old {
             self.context.recovery.stop(refusal.text.clone());
         }
         if refusal.reason() == Reason::Origin && is_own {

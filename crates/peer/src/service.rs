@@ -100,14 +100,17 @@ impl InboundStream {
         if self.context.yields_to((&hello).into()).boxed().await {
             return;
         }
-        if hello.newcomer {
+        if hello.newcomer || self.context.newcomer.is_newcomer() {
             self.context.caught_up().await;
         }
         let (peer, lane) = match self.admit(&hello) {
             Ok(admitted) => admitted,
             Err(refusal) => return self.refuse(&hello, refusal).await,
         };
-        if let Err(refusal) = self.context.check_caller(&hello).await {
+        // The start of a member from before a restore must not be stored: its restored successor would be refused.
+        if !self.context.may_be_unrestored(peer.id)
+            && let Err(refusal) = self.recognise(&peer, &hello).await
+        {
             return self.refuse(&hello, refusal).await;
         }
         self.context.meet_ferrod(&peer);
@@ -140,6 +143,17 @@ impl InboundStream {
         let (peer, lane) = self.context.admit(hello)?;
         self.context.meet_level(&peer, hello.levels)?;
         Ok((peer, lane))
+    }
+
+    async fn recognise(&self, peer: &Peer, hello: &Hello) -> Result<(), Refusal> {
+        let checked = self.context.check_caller(hello).await;
+        match &checked {
+            Ok(()) => peer.objection.note_recognised(),
+            // It may believe the refusal only once this member has called it.
+            Err(refusal) if peer.is_new_complaint(&refusal.text) => peer.retry_now(),
+            Err(_) => {}
+        }
+        checked
     }
 
     async fn hello(&mut self) -> Option<Hello> {
@@ -219,6 +233,10 @@ impl InboundStream {
             }
             if both_ways && reverse.is_none() {
                 // A caller that sends messages has accepted this member.
+                if let Err(refusal) = context.check_caller(hello).await {
+                    return Some(refusal);
+                }
+                peer.objection.withdraw();
                 context.newcomer.accepted_by(peer.id);
                 reverse = Some(Reverse::start(&context, peer, lane, arrival, &self.replies));
             }
