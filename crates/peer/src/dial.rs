@@ -2,6 +2,7 @@
 
 use std::pin::Pin;
 use std::task::{self, Poll};
+use std::time::Duration;
 
 use ferrod_config::MemberUrl;
 use ferrod_tls::ALPN_HTTP2;
@@ -98,6 +99,17 @@ fn limit_unsent(stream: &TcpStream) {
 
 #[cfg(not(target_os = "linux"))]
 fn limit_unsent(_: &TcpStream) {}
+
+/// Lets the system end a connection whose data are not acknowledged in time. Heartbeats would take many
+/// minutes to fill the buffer of a dead stream to an etcd, which sends nothing on it.
+#[cfg(target_os = "linux")]
+pub(crate) fn limit_unacknowledged(stream: &TcpStream, timeout: Duration) {
+    let socket = socket2::SockRef::from(stream);
+    socket.set_tcp_user_timeout(Some(timeout)).ok();
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn limit_unacknowledged(_: &TcpStream, _: Duration) {}
 
 /// Opens connections to a URL, and counts the bytes that arrive on them.
 pub(crate) struct Connector {

@@ -12,6 +12,7 @@
 
 mod client;
 mod frames;
+mod hand_over;
 mod hash_page;
 mod headers;
 mod link;

@@ -27,7 +27,7 @@ use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, StdError};
 
 use super::context::PeerContext;
-use super::dial::{WINDOW_BYTES, set_options};
+use super::dial::{WINDOW_BYTES, limit_unacknowledged, set_options};
 use super::directory::{self, DirectoryChanges};
 use super::encryption::{self, PeerHandshakes, PeerStream};
 use super::lane::Lane;
@@ -232,6 +232,7 @@ async fn accept_all(
         let permit = limit.acquire(&mut warned).await;
         match accept(&listener).await {
             Ok((stream, remote)) => {
+                limit_unacknowledged(&stream, context.timeouts.write_timeout);
                 let (context, handshakes, open) =
                     (context.clone(), handshakes.clone(), open.clone());
                 let task = async move {

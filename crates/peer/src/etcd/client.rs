@@ -1,5 +1,7 @@
 //! Requests over HTTP/1.1, on connections that are used again.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use ferrod_config::MemberUrl;
 use http::{Response, request};
@@ -15,6 +17,9 @@ pub(super) const CONNECTIONS_MAX: usize = 16;
 
 /// Limit of the size of a response, unless a caller expects more.
 pub(super) const RESPONSE_BYTES_MAX: usize = 4 << 20;
+
+/// While a new connection takes longer, a request looks this often for one that has become idle.
+const SLOW_DIAL: Duration = Duration::from_millis(500);
 
 /// Sends requests to etcds. None is ever repeated.
 pub(super) struct EtcdClient {
@@ -60,13 +65,17 @@ impl EtcdClient {
     }
 
     async fn connection(&self, url: &MemberUrl) -> Result<SendRequest<Body>, String> {
-        while let Some(mut connection) = self.take_idle(url) {
-            if connection.ready().await.is_ok() {
-                return Ok(connection);
+        let mut dialing = std::pin::pin!(self.dialer.connect_http1(url));
+        loop {
+            while let Some(mut connection) = self.take_idle(url) {
+                if connection.ready().await.is_ok() {
+                    return Ok(connection);
+                }
+            }
+            if let Ok(connection) = tokio::time::timeout(SLOW_DIAL, &mut dialing).await {
+                return connection.map_err(|error| format!("connect to {url}: {error}"));
             }
         }
-        let connection = self.dialer.connect_http1(url).await;
-        connection.map_err(|error| format!("connect to {url}: {error}"))
     }
 
     fn take_idle(&self, url: &MemberUrl) -> Option<SendRequest<Body>> {

@@ -17,6 +17,7 @@ use tonic::body::Body;
 
 use super::client::{self, EtcdClient, RESPONSE_BYTES_MAX};
 use super::frames::{EtcdStream, FrameDecoder};
+use super::hand_over;
 use super::headers::{self, CLUSTER, PEER_URLS, PROTOBUF, TO};
 use super::meeting::UnmetEtcd;
 use super::message::Message;
@@ -69,6 +70,7 @@ pub(crate) async fn run(context: &Arc<PeerContext>, peer: &Arc<Peer>, lane: Lane
         () = context.directory.kinds().until(peer.id, false) => {}
         never = link.read_all(met) => match never {},
         never = sending => match never {},
+        never = hand_over::if_never_called(context, peer), if lane == Lane::Urgent => match never {},
     }
     peer.route(lane).own_closed();
 }

@@ -68,6 +68,16 @@ impl EtcdRequests {
     ) -> Result<PeerResponse, RequestError> {
         use {peer_request::Content as Asked, peer_response::Content as Answer};
         let answer = match content {
+            // This keeps a connection open.
+            Asked::Renew(request) if request.leases.is_empty() => {
+                self.send(
+                    url,
+                    headers::request(Method::GET, url, "/version"),
+                    Bytes::new(),
+                )
+                .await?;
+                Answer::Renew(RenewResponse::default())
+            }
             Asked::Renew(request) => {
                 let ttls = stream::iter(request.leases).map(|id| self.renew(url, id));
                 let ttls = ttls.buffered(CONNECTIONS_MAX).try_collect().await?;

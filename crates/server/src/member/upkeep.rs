@@ -12,7 +12,7 @@ use std::time::Duration;
 use ferrod_config::{AutoCompaction, Config};
 use ferrod_http::descriptors;
 use ferrod_peer::ReceivedRequest;
-use ferrod_proto::peer::peer_request;
+use ferrod_proto::peer::{RenewRequest, peer_request};
 use ferrod_replica::CompletionQueue;
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
@@ -29,6 +29,8 @@ use ferrod_grpc::internal::{SpanQueue, export_spans};
 const WAIT_TICK: Duration = Duration::from_millis(100);
 /// Interval of looking for alarms of removed members.
 const ALARMS_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval of using a connection to each etcd, which closes it after five silent seconds.
+const ETCD_CONNECTION_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval of looking at the number of open files, as in etcd.
 const DESCRIPTORS_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
@@ -56,6 +58,7 @@ pub(super) fn start(
     tasks.spawn(leases::expire(engine.clone()).boxed());
     tasks.spawn(disarm_removed_members(engine.clone()).boxed());
     tasks.spawn(watch_descriptors().boxed());
+    tasks.spawn(keep_etcd_connections(engine.clone()).boxed());
     tasks.spawn(forward_renewals(engine.clone(), inboxes.renewals).boxed());
     tasks.spawn(
         answer_requests(
@@ -95,6 +98,30 @@ async fn watch_descriptors() {
         let (used, limit) = (descriptors::open(), descriptors::limit());
         if used >= limit / 10 * 8 {
             tracing::warn!(used, limit, "80% of file descriptors are used");
+        }
+    }
+}
+
+/// Keeps a connection for renewals open to each etcd, by renewing no lease. Its raft streams carry no
+/// requests, and a new connection may become impossible, for example when a certificate expires.
+async fn keep_etcd_connections(engine: Arc<Engine>) {
+    let mut calls = JoinSet::new();
+    loop {
+        tokio::time::sleep(ETCD_CONNECTION_INTERVAL).await;
+        while calls.try_join_next().is_some() {}
+        for member in engine.etcd_members() {
+            let (peers, nothing) = (engine.peers.clone(), RenewRequest::default());
+            // The streams report a member that does not answer.
+            calls.spawn(
+                async move {
+                    drop(
+                        peers
+                            .call(member, peer_request::Content::Renew(nothing))
+                            .await,
+                    )
+                }
+                .boxed(),
+            );
         }
     }
 }
