@@ -7,13 +7,28 @@ use ferrod_client::Error as CallError;
 use ferrod_client::proto::ApiError;
 
 use crate::Error;
+use crate::session::Settings;
 
-/// Advice for an error that occurred while talking to these endpoints.
-pub(crate) fn advice(error: &Error, endpoints: &[String]) -> Option<String> {
+/// Advice for an error that occurred while talking to the endpoints of these settings.
+pub(crate) async fn advice(error: &Error, tried: Option<Settings>) -> Option<String> {
     let (Error::Call(error) | Error::Connection(error)) = error else {
         return None;
     };
-    for_call(error, &endpoints.join(", "))
+    let endpoints = tried
+        .as_ref()
+        .map(|tried| tried.endpoints.join(", "))
+        .unwrap_or_default();
+    from_members(error, tried)
+        .await
+        .or_else(|| for_call(error, &endpoints))
+}
+
+/// What the members say themselves about a call that got no answer. One that waits for a majority
+/// answers no call, but has metrics.
+pub(crate) async fn from_members(error: &CallError, tried: Option<Settings>) -> Option<String> {
+    let tried = tried.filter(|_| matches!(error, CallError::DeadlineExceeded { .. }))?;
+    let lines = crate::command::top::outages(tried).await;
+    (!lines.is_empty()).then(|| lines.join("\n"))
 }
 
 /// Advice for the error of a call to these endpoints.
@@ -77,8 +92,8 @@ mod tests {
 
     #[test]
     fn advice_names_the_endpoints_that_were_tried() {
-        let error = Error::Call(CallError::DeadlineExceeded { last: None });
-        let advice = advice(&error, &["a:1".into(), "b:2".into()]).unwrap();
+        let error = CallError::DeadlineExceeded { last: None };
+        let advice = for_call(&error, "a:1, b:2").unwrap();
         assert!(advice.starts_with("No answer from a:1, b:2. "), "{advice}");
     }
 
@@ -89,7 +104,7 @@ mod tests {
             ApiError::TimeoutLeaderFailure,
             ApiError::TimeoutConnectionLost,
         ] {
-            let advice = advice(&Error::Call(CallError::Api(refusal)), &[]).unwrap();
+            let advice = for_call(&CallError::Api(refusal), "").unwrap();
             assert!(advice.contains("majority"), "{refusal}: {advice}");
         }
     }

@@ -26,7 +26,7 @@ mod offline;
 mod put;
 mod role;
 mod snapshot_save;
-mod top;
+pub(crate) mod top;
 mod tree;
 mod txn;
 mod undo;

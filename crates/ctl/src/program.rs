@@ -97,13 +97,14 @@ fn run_command(
         Box::pin(command::run(ctl.command, &mut session));
     let runtime = runtime()?;
     let outcome = runtime.block_on(command);
+    let advice = match &outcome {
+        Err(error) if program == FERROCTL => runtime.block_on(advice(error, session.tried.take())),
+        _ => None,
+    };
     // Threads may still wait for input, for a name server, or for the command of a watcher. They
     // must not delay the end.
     runtime.shutdown_background();
-    if let Err(error) = &outcome
-        && program == FERROCTL
-        && let Some(advice) = advice(error, &session.tried)
-    {
+    if let Some(advice) = advice {
         session.terminal.complain(format_args!("{advice}\n"))?;
     }
     outcome

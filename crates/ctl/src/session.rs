@@ -27,12 +27,13 @@ pub(crate) struct Session<'a, 'b> {
     pub(crate) environment: Environment,
     /// Flags from the command line only. Some time limits do not consider the environment.
     pub(crate) flags: GlobalFlags,
-    /// The endpoints that the command has used, for advice after an error.
-    pub(crate) tried: Vec<String>,
+    /// The settings that the command has used, for advice after an error.
+    pub(crate) tried: Option<Settings>,
     pub(crate) terminal: &'a mut Terminal<'b>,
 }
 
 /// Settings from flags and environment.
+#[derive(Clone)]
 pub(crate) struct Settings {
     pub(crate) style: Style,
     /// Time limit for short commands.
@@ -64,7 +65,7 @@ impl<'a, 'b> Session<'a, 'b> {
             line,
             environment,
             flags,
-            tried: Vec::new(),
+            tried: None,
             terminal,
         }
     }
@@ -104,7 +105,6 @@ impl<'a, 'b> Session<'a, 'b> {
             value_only: false,
         };
         let endpoints = endpoints::parse(&globals.flags.endpoints);
-        self.tried.clone_from(&endpoints);
         let config = Config {
             tls,
             ..config(&globals.flags, &endpoints, credentials)
@@ -114,7 +114,7 @@ impl<'a, 'b> Session<'a, 'b> {
             name: globals.flags.discovery_srv_name,
             accepts_plain: globals.flags.insecure_discovery,
         };
-        Ok(Settings {
+        let settings = Settings {
             style,
             timeout,
             given_timeout,
@@ -122,7 +122,9 @@ impl<'a, 'b> Session<'a, 'b> {
             endpoints,
             discovery: (!discovery.domain.is_empty()).then_some(discovery),
             config,
-        })
+        };
+        self.tried = Some(settings.clone());
+        Ok(settings)
     }
 
     /// Returns name and password, or a token. Prompts for the password if only the name is given.
@@ -197,13 +199,20 @@ impl<'a, 'b> Session<'a, 'b> {
 
     /// Says why one of several endpoints could not be reached, where the command's own text is
     /// etcdctl's and does not. Like all advice, this is only given by ferroctl.
-    pub(crate) fn explain(
+    pub(crate) async fn explain(
         &mut self,
         endpoint: &str,
         error: &ferrod_client::Error,
     ) -> Result<(), Error> {
-        let has_cause = self.program == FERROCTL && error.last_failure().is_some();
-        match advice::for_call(error, endpoint).filter(|_| has_cause) {
+        if self.program != FERROCTL {
+            return Ok(());
+        }
+        let asked = self
+            .tried
+            .clone()
+            .map(|settings| settings.with_endpoints(vec![endpoint.to_owned()]));
+        let guess = advice::for_call(error, endpoint).filter(|_| error.last_failure().is_some());
+        match advice::from_members(error, asked).await.or(guess) {
             Some(advice) => Ok(self.terminal.complain(format_args!("{advice}\n"))?),
             None => Ok(()),
         }

@@ -52,7 +52,7 @@ impl<P: Probe> Pages<P> {
             if let Some(redirect) = clean_path::redirect(request) {
                 return redirect;
             }
-            let page = self.shared_page(request);
+            let page = self.shared_page(page_set, request);
             return page.await.unwrap_or_else(reply::not_found);
         }
         match self.admit(page_set, request) {
@@ -108,14 +108,14 @@ impl<P: Probe> Pages<P> {
                 profile::answer(path, &query).await
             }
             _ => {
-                let page = self.shared_page(request);
+                let page = self.shared_page(PageSet::Clients, request);
                 page.await.unwrap_or_else(reply::not_found)
             }
         }
     }
 
     /// The pages that belong to both sets.
-    async fn shared_page<B>(&self, request: &Request<B>) -> Option<Reply> {
+    async fn shared_page<B>(&self, page_set: PageSet, request: &Request<B>) -> Option<Reply> {
         let path = request.uri().path();
         if path == "/metrics" {
             return Some(self.metrics_page(request));
@@ -132,7 +132,7 @@ impl<P: Probe> Pages<P> {
         if let Some(requested) = checks {
             return Some(requested.answer(&self.probe, &query, &server.health).await);
         }
-        let (reply, good) = health::answer(&self.probe, &query).await;
+        let (reply, good) = health::answer(&self.probe, page_set, &query).await;
         if good {
             server.health_success.inc();
         } else {

@@ -5,7 +5,9 @@ mod accept;
 mod connection;
 mod counted_page;
 mod runtimes;
+mod start_gate;
 
 pub(crate) use accept::accept_all;
 pub(crate) use connection::{ConnectionServer, ListenerKind};
 pub(crate) use runtimes::Runtimes;
+pub(crate) use start_gate::StartGate;

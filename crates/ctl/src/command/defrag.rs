@@ -36,7 +36,7 @@ async fn online(args: Defrag, session: &mut Session<'_, '_>) -> Result<(), Error
             ))?,
             Err(error) => {
                 failed = true;
-                session.explain(&endpoint, &error)?;
+                session.explain(&endpoint, &error).await?;
                 session.terminal.complain(format_args!(
                     "Failed to defragment etcd member[{endpoint}]. took {took}. ({error})\n"
                 ))?;

@@ -47,7 +47,7 @@ pub(super) async fn health(session: &mut Session<'_, '_>) -> Result<(), Error> {
     let mut answers = Vec::new();
     for (answer, error) in checks.join_all().await {
         if let Some(error) = error {
-            session.explain(&answer.endpoint, &error)?;
+            session.explain(&answer.endpoint, &error).await?;
         }
         answers.push(answer);
     }
@@ -117,7 +117,7 @@ pub(super) async fn status(session: &mut Session<'_, '_>) -> Result<(), Error> {
             Ok(status) => answers.push(EndpointStatus { endpoint, status }),
             Err(error) => {
                 failed = true;
-                session.explain(&endpoint, &error)?;
+                session.explain(&endpoint, &error).await?;
                 let what = "Failed to get the status of endpoint";
                 session
                     .terminal

@@ -101,6 +101,29 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
     ended
 }
 
+/// A sentence for each endpoint whose member says in time why it does not serve.
+pub(crate) async fn outages(settings: Settings) -> Vec<String> {
+    let (settings, mut reading) = (Arc::new(settings), JoinSet::new());
+    for endpoint in settings.endpoints.clone() {
+        let settings = settings.clone();
+        reading.spawn(async move {
+            let text = timeout(TIMEOUT, settings.metrics_of(&endpoint))
+                .await
+                .ok()?
+                .ok()?;
+            let reason = Sample::parse(&text, Instant::now()).outage()?;
+            // The text comes from a server, and goes to a terminal.
+            let reason = reason.replace(char::is_control, " ");
+            Some(format!(
+                "The member at {endpoint} is running, and reports: {reason}."
+            ))
+        });
+    }
+    let mut lines: Vec<_> = reading.join_all().await.into_iter().flatten().collect();
+    lines.sort();
+    lines
+}
+
 async fn activity(reports: &mut Option<Reports>, writes: &mut Writes) -> (Hottest, CallerRates) {
     let Some(reports) = reports else {
         return (writes.hottest(), CallerRates::default());

@@ -36,7 +36,7 @@ pub(super) async fn run(args: Usage, session: &mut Session<'_, '_>) -> Result<()
             Ok(report) => callers.add(report.callers),
             Err(error) => {
                 failed = true;
-                session.explain(&endpoint, &error)?;
+                session.explain(&endpoint, &error).await?;
                 let reason = reason(&error).unwrap_or_else(|| error.to_string());
                 let text = format!("Failed to get the callers of endpoint {endpoint} ({reason})\n");
                 session.terminal.complain(text)?;

@@ -1,4 +1,4 @@
-//! Shortens the first election timeout after a start.
+//! Shortens the first election timeout after a start, and notices when no leader comes of it.
 //!
 //! The timeout gives a member the time to hear of an existing leader. If it is connected to other
 //! members, this takes only a heartbeat or two, so it can skip most of the first timeout.
@@ -60,6 +60,14 @@ pub(super) async fn hasten_first(
         "initialized peer connections; fast-forwarding election ticks"
     );
     engine.node.skip_ticks(ticks);
+}
+
+/// Waits until this member has no leader although it has had time to find one.
+pub(super) async fn leaderless(engine: &Engine) {
+    tokio::time::sleep(2 * engine.election_timeout).await;
+    while engine.node.status().soft.leader.known().is_some() {
+        tokio::time::sleep(engine.heartbeat_interval).await;
+    }
 }
 
 /// Waits until at least two peers are connected, and returns their number.

@@ -21,7 +21,7 @@ use super::security::{self, PeerTls};
 use crate::error::Error;
 use crate::http_api::HttpState;
 use crate::probe::{MemberProbe, Outages};
-use crate::serve::{ConnectionServer, ListenerKind, Runtimes, accept_all};
+use crate::serve::{ConnectionServer, ListenerKind, Runtimes, StartGate, accept_all};
 use ferrod_engine::Engine;
 
 /// Limit of connections to each address that only serves metrics and health.
@@ -153,6 +153,7 @@ pub(super) struct ClientListeners<'m> {
     accepting: JoinSet<io::Result<()>>,
     /// Limit of connections of clients.
     limit: ConnectionLimit,
+    gate: StartGate,
     /// Sockets that accept connections, and of which the log has not said so.
     unannounced: Vec<OpenListener>,
 }
@@ -193,6 +194,7 @@ impl<'m> ClientListeners<'m> {
             stopping,
             accepting: JoinSet::new(),
             limit: ConnectionLimit::for_clients(descriptors::limit(), descriptors::open()),
+            gate: StartGate::default(),
             unannounced: Vec::new(),
         }
     }
@@ -207,17 +209,20 @@ impl<'m> ClientListeners<'m> {
     /// Serves clients, unless it does already.
     pub(super) fn open_for_clients(&mut self) {
         self.outages.note_serving();
+        self.gate.open();
         self.accept_clients();
         self.unannounced.drain(..).for_each(log_serving);
     }
 
     /// Accepts clients without the lines in the log that tools take for readiness.
     pub(super) fn open_for_backups(&mut self) {
+        self.gate.open();
         self.accept_clients();
         tracing::warn!("found no leader; answering only requests for backups until there is one");
     }
 
-    fn accept_clients(&mut self) {
+    /// Accepts connections. Until clients or backups are served, they only get the state of the member.
+    pub(super) fn accept_clients(&mut self) {
         let listeners = std::mem::take(&mut self.listeners.client);
         let kind = match self.config.listen.client_http_urls[..] {
             [] => ListenerKind::Clients,
@@ -256,7 +261,7 @@ impl<'m> ClientListeners<'m> {
                 // Otherwise silent connections would keep out monitoring, whose failure can make
                 // Kubernetes restart the member. The rest of the limit is for those that are closing.
                 ListenerKind::Metrics => serving.evicting_above(limit.size() * 3 / 4),
-                _ => serving,
+                _ => serving.behind(self.gate.clone()),
             };
             let (runtimes, stopping) = (self.runtimes.clone(), self.stopping.clone());
             let task = accept_all(listener, Arc::new(serving), runtimes, limit, stopping);

@@ -152,11 +152,16 @@ impl<'m> RunningMember<'m> {
             Ok::<_, Error>(())
         };
         let mut coming_up = Box::pin(coming_up);
-        let mut may_strand = !refuses;
+        let (mut may_strand, mut is_silent) = (!refuses, !refuses);
+        let mut stranded = Box::pin(ferrod_backup::stranded(engine));
         loop {
             tokio::select! {
                 up = &mut coming_up => break up?,
-                () = ferrod_backup::stranded(engine), if may_strand => {
+                () = election::leaderless(engine), if is_silent => {
+                    is_silent = false;
+                    self.client_listeners.accept_clients();
+                }
+                () = &mut stranded, if may_strand => {
                     may_strand = false;
                     self.opened.services.held_calls.hold();
                     self.client_listeners.open_for_backups();

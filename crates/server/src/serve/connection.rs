@@ -23,6 +23,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::counted_page::counted;
+use super::start_gate::{StartGate, TLS_HANDSHAKE, tells_state};
 use crate::http_api::web_socket::{self, SessionSlot};
 use crate::http_api::{self, ByDefault, HttpState, Interfaces, Origins};
 use crate::probe::MemberProbe;
@@ -42,8 +43,6 @@ const LINGER: Duration = Duration::from_secs(1);
 const METRICS_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Limit for the first byte of a client that may use TLS or not.
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The first byte of a TLS handshake. No other protocol begins with it here.
-const TLS_HANDSHAKE: u8 = 22;
 
 /// What a listening socket serves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -99,6 +98,8 @@ pub(crate) struct ConnectionServer {
     ping_interval_min: Duration,
     /// Time for running calls when the member stops.
     grace: Duration,
+    /// Present if the socket may accept connections before the member is ready.
+    gate: Option<StartGate>,
 }
 
 impl ConnectionServer {
@@ -132,6 +133,7 @@ impl ConnectionServer {
             names_users: config.security.clients.names_users,
             ping_interval_min: config.limits.keepalive_min_time,
             grace: config.request_timeout(),
+            gate: None,
         }
     }
 
@@ -139,6 +141,14 @@ impl ConnectionServer {
     pub(crate) fn or_plain(self) -> ConnectionServer {
         ConnectionServer {
             is_mixed: true,
+            ..self
+        }
+    }
+
+    /// Serves only the pages about the state of the member until the gate opens.
+    pub(crate) fn behind(self, gate: StartGate) -> ConnectionServer {
+        ConnectionServer {
+            gate: Some(gate),
             ..self
         }
     }
@@ -177,6 +187,9 @@ impl ConnectionServer {
     /// closed the connection already.
     async fn accept_tls(&self, stream: TcpStream) -> Option<AcceptedSocket> {
         let stream = tokio::net::TcpStream::from_std(stream).ok()?;
+        if let Some(gate) = &self.gate {
+            gate.admit(&stream).await?;
+        }
         let handshakes = self.handshakes(&stream).await?;
         // This fails for a unix socket.
         let remote = stream.peer_addr().ok().map(canonical);
@@ -229,10 +242,21 @@ impl ConnectionServer {
             session: SessionSlot::default(),
         };
         let activity = Arc::new(Activity::default());
-        let answer = service_fn(|request| {
+        let closed = self
+            .gate
+            .as_ref()
+            .filter(|gate| !gate.is_open())
+            .map(|gate| (gate, stop.clone()));
+        let answer = service_fn(|request: Request<Incoming>| {
             let (serving, worker, client) = (self.clone(), worker.clone(), client.clone());
             let call = OpenCall::begin(&activity);
-            let response = serving.answer(worker, client, request);
+            let response = match &closed {
+                Some((gate, stop)) if !gate.is_open() && !tells_state(request.uri()) => {
+                    let answer = async move { serving.answer(worker, client, request).await };
+                    Either::Right(once_open(StartGate::clone(gate), stop.clone(), answer).boxed())
+                }
+                _ => Either::Left(serving.answer(worker, client, request)),
+            };
             response.map(|response| Ok::<_, Infallible>(response.map(|body| call.respond(body))))
         });
         let socket = match self.limits_pings(client.is_secure) {
@@ -358,6 +382,19 @@ impl ConnectionServer {
         }
         response
     }
+}
+
+/// Begins to answer when the gate opens, unless the member stops first.
+async fn once_open(
+    gate: StartGate,
+    mut stop: watch::Receiver<bool>,
+    answer: impl Future<Output = Response<ReplyBody>>,
+) -> Response<ReplyBody> {
+    tokio::select! {
+        () = gate.opened() => {}
+        _ = stop.wait_for(|stop| *stop) => return reply::http_status(StatusCode::SERVICE_UNAVAILABLE),
+    }
+    answer.await
 }
 
 /// Waits for the end of a connection. Returns true if the member stops first.

@@ -68,7 +68,7 @@ impl Sample {
     }
 
     /// Why writes fail. A member that has no log yet only tells that it recovers.
-    fn outage(&self) -> Option<String> {
+    pub(super) fn outage(&self) -> Option<String> {
         let mut causes = self.all("ferrod_server_writes_refused").iter();
         let worst = causes.find(|(_, value)| *value > 0.0);
         let reason = worst.and_then(|(labels, _)| label(labels, "reason"));
