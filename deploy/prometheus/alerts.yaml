@@ -1,5 +1,6 @@
 # Alerts for Prometheus. Each one says what it means and what to do; docs/operation.md has more about the metrics.
 # `by (job)` takes all members of a job for one cluster.
+# A failed scrape ends all series of a member, and with them the `for` of an alert. `last_over_time` bridges it.
 groups:
   # With a scrape interval of up to 15 s, one of these fires before a cluster has refused all writes for a minute.
   - name: ferrod-writes
@@ -12,7 +13,8 @@ groups:
           or last_over_time(ferrod_server_recovering[15m]))
           unless count by (job) (etcd_server_has_leader == 1 unless on (job, instance)
           (ferrod_server_writes_refused == 1 or ferrod_disk_full == 1 or etcd_server_is_learner == 1 or up == 0)))
-          or (count by (job) (etcd_server_proposals_failed_total > etcd_server_proposals_failed_total offset 20s
+          or (count by (job) (last_over_time(etcd_server_proposals_failed_total[45s])
+          > last_over_time(etcd_server_proposals_failed_total[45s] offset 30s)
           unless on (job, instance) ferrod_server_writes_refused == 1)
           unless count by (job) (etcd_debugging_mvcc_current_revision != etcd_debugging_mvcc_current_revision offset 20s))
         for: 30s
@@ -23,22 +25,25 @@ groups:
       - alert: FerrodAlarm
         # etcd and older releases count alarms in this metric, so theirs may stay above 0 after a disarm.
         expr: >-
-          max by (job, alarm_type) (etcd_debugging_server_alarms{alarm_type=~"NOSPACE|CORRUPT"}
-          and on (job, instance) ferrod_server_writes_refused) > 0
+          max by (job, alarm_type) ((etcd_debugging_server_alarms{alarm_type=~"NOSPACE|CORRUPT"}
+          or last_over_time(etcd_debugging_server_alarms{alarm_type=~"NOSPACE|CORRUPT"}[45s]) and on (job, instance) up == 0)
+          and on (job, instance) last_over_time(ferrod_server_writes_refused[5m])) > 0
         for: 15s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} refuses writes because of a {{ $labels.alarm_type }} alarm"
           description: An alarm stays until it is disarmed, even after its cause has ended. See docs/space.md and docs/consistency.md.
       - alert: FerrodMemberStuck
-        expr: max without (cause, reason) (ferrod_server_writes_refused{cause=~"disk_stalled|not_committing|not_applying"}) == 1
+        expr: >-
+          max without (cause, reason) (ferrod_server_writes_refused{cause=~"disk_stalled|not_committing|not_applying"}
+          or last_over_time(ferrod_server_writes_refused{cause=~"disk_stalled|not_committing|not_applying"}[45s])) == 1
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: Writes through {{ $labels.instance }} do not complete
           description: Its /health says whether they wait for its disk, for a commit or to be applied. If it leads, all writes may wait.
       - alert: FerrodMemberNotServing
-        expr: ferrod_server_writes_refused{cause=~"starting|recovering"} == 1
+        expr: last_over_time(ferrod_server_writes_refused{cause=~"starting|recovering"}[2m]) == 1
         for: 3m
         labels: {severity: warning}
         annotations:
@@ -54,7 +59,7 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           description: Start it again soon. The cluster stops when a majority of the members is down.
       - alert: FerrodNoLeader
-        expr: etcd_server_has_leader == 0
+        expr: (etcd_server_has_leader or last_over_time(etcd_server_has_leader[45s])) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -96,18 +101,25 @@ groups:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota"
           description: Compact the history, or raise --quota-backend-bytes. At 100 % the cluster refuses writes.
       - alert: FerrodDiskFull
-        expr: ferrod_disk_full == 1
+        expr: last_over_time(ferrod_disk_full[2m]) == 1
         labels: {severity: critical}
         annotations:
           summary: The disk of {{ $labels.instance }} is full
           description: The member refuses writes. It continues by itself once there is space.
       - alert: FerrodRecovering
-        expr: ferrod_server_recovering == 1
+        expr: last_over_time(ferrod_server_recovering[2m]) == 1
         for: 10m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} had damaged files, and cannot recover from the others"
           description: It needs a leader and a majority of the others. See docs/recovery.md.
+      - alert: FerrodEtcdMemberDiffers
+        expr: max by (job, member) (last_over_time(ferrod_server_etcd_member_differs[2m])) == 1
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: The etcd member {{ $labels.member }} of {{ $labels.job }} has other keys than a ferrod member
+          description: It still serves clients. The log of the ferrod member says whether it is outvoted; if so, remove it and add it again.
       - alert: FerrodFewFileDescriptors
         expr: process_open_fds{job=~".*ferrod.*"} / process_max_fds > 0.8
         for: 10m

@@ -148,3 +148,69 @@ tests:
         eval_time: 2m
         exp_samples:
           - {labels: '{alertname="FerrodWritesRefused"}', value: 1}
+
+  - name: an alarm, and every other scrape fails
+    interval: 15s
+    input_series:
+      - {series: 'etcd_server_has_leader{job="ferrod", instance="m2"}', values: 1x50}
+      - {series: 'up{job="ferrod", instance="m1"}', values: 1x5 0 1 0 1}
+      - {series: 'ferrod_server_writes_refused{job="ferrod", instance="m1", cause="alarm_nospace"}', values: 0x4 1 stale 1 stale 1}
+      - {series: 'etcd_debugging_server_alarms{job="ferrod", instance="m1", alarm_type="NOSPACE"}', values: 0x4 1 stale 1 stale 1}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="FerrodAlarm"}', value: 1}
+
+  - name: a stuck member, and every other scrape fails
+    interval: 15s
+    input_series:
+      - {series: 'etcd_server_has_leader{job="ferrod", instance="m2"}', values: 1x50}
+      - {series: 'up{job="ferrod", instance="m1"}', values: 1x5 0 1 0 1}
+      - {series: 'ferrod_server_writes_refused{job="ferrod", instance="m1", cause="not_applying"}', values: 0x4 1 stale 1 stale 1}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="FerrodMemberStuck"}', value: 1}
+
+  - name: writes time out, and every other scrape fails
+    interval: 15s
+    input_series:
+      - {series: 'etcd_server_has_leader{job="ferrod", instance="m2"}', values: 1x50}
+      - {series: 'up{job="ferrod", instance="m1"}', values: 1x5 0 1 0 1}
+      - {series: 'etcd_server_proposals_failed_total{job="ferrod", instance="m1"}', values: 0x4 1 stale 3 stale 5}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="FerrodWritesRefused"}', value: 1}
+
+  - name: long outages of one member outlast a failed scrape
+    interval: 15s
+    input_series:
+      - {series: 'etcd_server_has_leader{job="ferrod", instance="m2"}', values: 1x50}
+      - {series: 'ferrod_server_writes_refused{job="ferrod", instance="m1", cause="recovering"}', values: 1x43 stale 1}
+      - {series: 'ferrod_server_recovering{job="ferrod", instance="m1"}', values: 1x43 stale 1}
+      - {series: 'etcd_server_has_leader{job="ferrod", instance="m1"}', values: 0x43 stale 0}
+      - {series: 'ferrod_disk_full{job="ferrod", instance="m1"}', values: 1x43 stale 1}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="FerrodMemberNotServing"}', value: 1}
+          - {labels: '{alertname="FerrodRecovering"}', value: 1}
+          - {labels: '{alertname="FerrodNoLeader"}', value: 1}
+          - {labels: '{alertname="FerrodDiskFull"}', value: 1}
+
+  - name: an etcd member differs, and another one seemed to for a moment
+    interval: 15s
+    input_series:
+      - {series: 'etcd_server_has_leader{job="ferrod", instance="m2"}', values: 1x50}
+      - {series: 'ferrod_server_etcd_member_differs{job="ferrod", instance="m1", member="a"}', values: 1x20}
+      - {series: 'ferrod_server_etcd_member_differs{job="ferrod", instance="m1", member="b"}', values: 1 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{alertname="FerrodEtcdMemberDiffers"}', value: 1}
