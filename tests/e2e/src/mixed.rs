@@ -1,6 +1,7 @@
 //! Clusters in which some members are real etcds.
 
 mod bad_input;
+mod closed_port;
 mod differences;
 mod replacement;
 mod requests;
@@ -49,6 +50,14 @@ pub enum Scenario {
     EqualKeys,
     /// `migrate --check` finds etcds that differ, and a ferrod that joins them only reports it.
     DifferingEtcds,
+    /// The leader of a store that is not tiny decides against an etcd follower.
+    WrongFollower,
+    /// It also finds a ferrod wrong while no follower runs.
+    OnlyLeader,
+    /// An etcd serves although it cannot connect to a ferrod that leads.
+    ClosedPort,
+    /// A ferrod renews leases although the etcd that leads takes no new connections.
+    KeptConnection,
     /// A ferrod that differs after a compaction stops.
     OtherHistory,
     /// A ferrod that counts other members stops.
@@ -112,6 +121,10 @@ pub fn run(options: &Options) -> Result<()> {
             Scenario::OtherKeys => differences::keys(&programs, folder).await,
             Scenario::EqualKeys => differences::equal_keys(&programs, folder).await,
             Scenario::DifferingEtcds => differences::among_etcds(&programs, folder).await,
+            Scenario::WrongFollower => differences::wrong_follower(&programs, folder).await,
+            Scenario::OnlyLeader => differences::only_leader(&programs, folder).await,
+            Scenario::ClosedPort => closed_port::of_ferrod(&programs, folder).await,
+            Scenario::KeptConnection => closed_port::of_etcd(&programs, folder).await,
             Scenario::OtherHistory => differences::history(&programs, folder).await,
             Scenario::OtherMembers => differences::members(&programs, folder).await,
             Scenario::NeededMembers => differences::needed_members(&programs, folder).await,

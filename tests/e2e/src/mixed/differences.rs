@@ -163,16 +163,7 @@ pub(super) async fn equal_keys(programs: &Programs, folder: &Path) -> Result<()>
 
 /// One of three etcds was restored from another backup with the same revision.
 pub(super) async fn among_etcds(programs: &Programs, folder: &Path) -> Result<()> {
-    let mut cluster = programs.cluster(folder, 0)?;
-    let (right, wrong) = (
-        backup(programs, folder, "right").await?,
-        backup(programs, folder, "wrong").await?,
-    );
-    let etcdutl = programs.etcd.path().with_file_name("etcdutl");
-    for (member, backup) in [&right, &right, &wrong].into_iter().enumerate() {
-        programs::restore(&etcdutl, backup, cluster.setup(member))?;
-    }
-    cluster.start_all().await?;
+    let mut cluster = etcds_of_which_one_is_wrong(programs, folder, 2).await?;
     cluster.move_leader(0).await?;
     let mut check = Command::new(binaries::ferroctl()?);
     check.args([
@@ -191,6 +182,79 @@ pub(super) async fn among_etcds(programs: &Programs, folder: &Path) -> Result<()
     cluster.put(0, "afterwards", "1").await?;
     let errors = cluster.status(0).await?.errors;
     ensure!(errors.is_empty(), "{errors:?}");
+    Ok(())
+}
+
+async fn etcds_of_which_one_is_wrong(
+    programs: &Programs,
+    folder: &Path,
+    wrong: usize,
+) -> Result<Cluster> {
+    let mut cluster = programs.cluster(folder, 0)?;
+    let backups = [
+        backup(programs, folder, "right").await?,
+        backup(programs, folder, "wrong").await?,
+    ];
+    let etcdutl = programs.etcd.path().with_file_name("etcdutl");
+    for member in cluster.members() {
+        programs::restore(
+            &etcdutl,
+            &backups[usize::from(member == wrong)],
+            cluster.setup(member),
+        )?;
+    }
+    cluster.start_all().await?;
+    Ok(cluster)
+}
+
+/// Three etcds with 2 MB. The second leads, and the first is stopped and will start as a ferrod.
+async fn before_a_conversion(programs: &Programs, folder: &Path, wrong: usize) -> Result<Cluster> {
+    let mut cluster = etcds_of_which_one_is_wrong(programs, folder, wrong).await?;
+    cluster.move_leader(ETCD).await?;
+    for key in ["long", "longer"] {
+        cluster.put(FERROD, key, vec![7; 1_000_000]).await?;
+    }
+    cluster.stop(FERROD).await?;
+    cluster.configure(|member, setup| match member {
+        FERROD => setup.program(programs.ferrod.clone()),
+        _ => setup,
+    });
+    Ok(cluster)
+}
+
+pub(super) async fn wrong_follower(programs: &Programs, folder: &Path) -> Result<()> {
+    let mut cluster = before_a_conversion(programs, folder, 2).await?;
+    cluster.restart(FERROD).await?;
+    ensure!(cluster.get(FERROD, "key").await? == Some("right".into()));
+    let endpoint = cluster.setup(FERROD).endpoint();
+    let series = format!(
+        "ferrod_server_etcd_member_differs{{member=\"{:x}\"}} 1",
+        cluster.id(2).await?
+    );
+    let shows = async |expected| {
+        let page = pages::get(&endpoint, "/metrics").await.ok()?;
+        (page.text().contains(&series) == expected).then_some(())
+    };
+    // The follower may have connected too late for the first comparison.
+    compact_all(&cluster, ETCD).await?;
+    poll(PATIENCE, async || shows(true).await)
+        .await
+        .context("no metric names the follower")?;
+    cluster.remove(2, ETCD).await?;
+    poll(PATIENCE, async || shows(false).await)
+        .await
+        .context("the metric outlasts it")
+}
+
+pub(super) async fn only_leader(programs: &Programs, folder: &Path) -> Result<()> {
+    let mut cluster = before_a_conversion(programs, folder, FERROD).await?;
+    // With the longer log, the etcd wins any election.
+    cluster.put(ETCD, "later", "1").await?;
+    cluster.kill(2)?;
+    cluster.spawn(FERROD)?;
+    cluster.wait_end(FERROD).await?;
+    let said = cluster.setup(FERROD).log_tail(5);
+    ensure!(said.contains("this member is fenced"), "{said}");
     Ok(())
 }
 

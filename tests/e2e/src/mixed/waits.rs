@@ -119,7 +119,7 @@ pub(super) async fn behind_an_expired_lease(programs: &Programs, folder: &Path) 
     Ok(())
 }
 
-async fn renew(client: &Client, id: i64) -> Result<i64> {
+pub(super) async fn renew(client: &Client, id: i64) -> Result<i64> {
     let renewals = stream::iter([LeaseKeepAliveRequest { id }]);
     let mut responses = client
         .lease()

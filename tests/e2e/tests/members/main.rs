@@ -15,11 +15,13 @@ mod joining;
 mod limits;
 mod programs;
 mod proxying;
+mod restores;
 mod running;
 mod settings;
 mod space;
 mod undo;
 mod verdicts;
+mod waiting;
 
 const FERROD: &str = env!("CARGO_BIN_EXE_ferrod-under-test");
 const FERROCTL: &str = env!("CARGO_BIN_EXE_ferroctl-under-test");
