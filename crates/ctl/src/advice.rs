@@ -6,31 +6,6 @@
 use ferrod_client::Error as CallError;
 use ferrod_client::proto::ApiError;
 
-use crate::Error;
-use crate::session::Settings;
-
-/// Advice for an error that occurred while talking to the endpoints of these settings.
-pub(crate) async fn advice(error: &Error, tried: Option<Settings>) -> Option<String> {
-    let (Error::Call(error) | Error::Connection(error)) = error else {
-        return None;
-    };
-    let endpoints = tried
-        .as_ref()
-        .map(|tried| tried.endpoints.join(", "))
-        .unwrap_or_default();
-    from_members(error, tried)
-        .await
-        .or_else(|| for_call(error, &endpoints))
-}
-
-/// What the members say themselves about a call that got no answer. One that waits for a majority
-/// answers no call, but has metrics.
-pub(crate) async fn from_members(error: &CallError, tried: Option<Settings>) -> Option<String> {
-    let tried = tried.filter(|_| matches!(error, CallError::DeadlineExceeded { .. }))?;
-    let lines = crate::command::top::outages(tried).await;
-    (!lines.is_empty()).then(|| lines.join("\n"))
-}
-
 /// Advice for the error of a call to these endpoints.
 pub(crate) fn for_call(error: &CallError, endpoints: &str) -> Option<String> {
     match error {

@@ -26,7 +26,7 @@ mod offline;
 mod put;
 mod role;
 mod snapshot_save;
-pub(crate) mod top;
+mod top;
 mod tree;
 mod txn;
 mod undo;

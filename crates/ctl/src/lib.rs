@@ -38,6 +38,7 @@ mod directories;
 mod environment;
 mod interrupt;
 mod log_line;
+mod sample;
 mod session;
 mod temporary;
 mod terminal;

@@ -5,7 +5,6 @@ use std::io;
 use std::path::Path as FilePath;
 use std::pin::Pin;
 
-use crate::advice::advice;
 use crate::cli::{self, Ctl};
 use crate::environment::Environment;
 use crate::names::{ETCDCTL, ETCDUTL, FERROCTL};
@@ -98,7 +97,7 @@ fn run_command(
     let runtime = runtime()?;
     let outcome = runtime.block_on(command);
     let advice = match &outcome {
-        Err(error) if program == FERROCTL => runtime.block_on(advice(error, session.tried.take())),
+        Err(error) if program == FERROCTL => runtime.block_on(session.advice(error)),
         _ => None,
     };
     // Threads may still wait for input, for a name server, or for the command of a watcher. They

@@ -2,6 +2,7 @@
 
 mod discovery;
 mod endpoints;
+mod outages;
 pub(crate) mod password;
 mod tls;
 
@@ -28,7 +29,7 @@ pub(crate) struct Session<'a, 'b> {
     /// Flags from the command line only. Some time limits do not consider the environment.
     pub(crate) flags: GlobalFlags,
     /// The settings that the command has used, for advice after an error.
-    pub(crate) tried: Option<Settings>,
+    tried: Option<Settings>,
     pub(crate) terminal: &'a mut Terminal<'b>,
 }
 
@@ -197,6 +198,17 @@ impl<'a, 'b> Session<'a, 'b> {
         })
     }
 
+    /// Advice for the error with which the command has ended.
+    pub(crate) async fn advice(&mut self, error: &Error) -> Option<String> {
+        let (Error::Call(error) | Error::Connection(error)) = error else {
+            return None;
+        };
+        let tried = self.tried.take();
+        let endpoints = tried.as_ref().map(|tried| tried.endpoints.join(", "));
+        let guess = advice::for_call(error, &endpoints.unwrap_or_default());
+        outages::ask(error, tried).await.or(guess)
+    }
+
     /// Says why one of several endpoints could not be reached, where the command's own text is
     /// etcdctl's and does not. Like all advice, this is only given by ferroctl.
     pub(crate) async fn explain(
@@ -212,7 +224,7 @@ impl<'a, 'b> Session<'a, 'b> {
             .clone()
             .map(|settings| settings.with_endpoints(vec![endpoint.to_owned()]));
         let guess = advice::for_call(error, endpoint).filter(|_| error.last_failure().is_some());
-        match advice::from_members(error, asked).await.or(guess) {
+        match outages::ask(error, asked).await.or(guess) {
             Some(advice) => Ok(self.terminal.complain(format_args!("{advice}\n"))?),
             None => Ok(()),
         }

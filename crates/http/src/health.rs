@@ -5,15 +5,15 @@ use http::StatusCode;
 
 use crate::query::Query;
 use crate::reply::{self, PLAIN, Reply};
-use crate::{AlarmKind, Consistency, PageSet, Probe};
+use crate::{AlarmKind, Consistency, Probe};
 
 /// Answers `/health`. Also returns whether the member is healthy.
 pub(crate) async fn answer<P: Probe>(
     probe: &P,
-    page_set: PageSet,
+    is_for_clients: bool,
     query: &Query<'_>,
 ) -> (Reply, bool) {
-    match check(probe, page_set, query).await {
+    match check(probe, is_for_clients, query).await {
         Ok(()) => {
             let body = r#"{"health":"true","reason":""}"#;
             (reply::reply(StatusCode::OK, PLAIN, body), true)
@@ -28,7 +28,7 @@ pub(crate) async fn answer<P: Probe>(
 }
 
 /// Returns the worst problem, in the words of etcd if it has them.
-async fn check<P: Probe>(probe: &P, page_set: PageSet, query: &Query<'_>) -> Result<(), String> {
+async fn check<P: Probe>(probe: &P, is_for_clients: bool, query: &Query<'_>) -> Result<(), String> {
     let consistency = if query.first("serializable") == "true" {
         Consistency::Serializable
     } else {
@@ -53,10 +53,9 @@ async fn check<P: Probe>(probe: &P, page_set: PageSet, query: &Query<'_>) -> Res
         // Liveness probes ask in this way, and a restart would mend none of the rest.
         _ if consistency == Consistency::Serializable => None,
         // A starting etcd answers only on its addresses for metrics, so elsewhere no program expects its text.
-        Outage::NoLeader if page_set != PageSet::Metrics && probe.has_outage(Outage::Starting) => {
-            (!probe.has_leader())
-                .then(|| "RAFT NO LEADER: waiting for a majority of the members".to_owned())
-        }
+        Outage::NoLeader if is_for_clients && probe.has_outage(Outage::Starting) => (!probe
+            .has_leader())
+        .then(|| "RAFT NO LEADER: waiting for a majority of the members".to_owned()),
         Outage::NoLeader => (!probe.has_leader()).then(|| "RAFT NO LEADER".to_owned()),
         Outage::NotCommitting | Outage::NotApplying | Outage::Starting => {
             probe.has_outage(outage).then(|| {

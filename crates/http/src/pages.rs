@@ -132,7 +132,7 @@ impl<P: Probe> Pages<P> {
         if let Some(requested) = checks {
             return Some(requested.answer(&self.probe, &query, &server.health).await);
         }
-        let (reply, good) = health::answer(&self.probe, page_set, &query).await;
+        let (reply, good) = health::answer(&self.probe, page_set != PageSet::Metrics, &query).await;
         if good {
             server.health_success.inc();
         } else {

@@ -8,48 +8,10 @@
 
 use ferrod_node::MemberId;
 use ferrod_recovery::Origin;
-use parking_lot::Mutex;
 
 use super::context::PeerContext;
 use super::directory::Peer;
-
-/// Whether a peer says that this member must stop.
-#[derive(Debug, Default)]
-pub(crate) struct Objection(Mutex<Stage>);
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-enum Stage {
-    #[default]
-    None,
-    Raised,
-    /// The peer has called since, and has passed all checks.
-    Credible,
-}
-
-impl Objection {
-    fn raise(&self) -> Stage {
-        let mut stage = self.0.lock();
-        *stage = Stage::Raised.max(*stage);
-        *stage
-    }
-
-    /// The peer has called, and continues a history that this member knows.
-    pub(crate) fn note_recognised(&self) {
-        let mut stage = self.0.lock();
-        if *stage == Stage::Raised {
-            *stage = Stage::Credible;
-        }
-    }
-
-    /// The peer has accepted this member.
-    pub(crate) fn withdraw(&self) {
-        *self.0.lock() = Stage::None;
-    }
-
-    fn stands(&self) -> bool {
-        *self.0.lock() != Stage::None
-    }
-}
+use super::objection::Stage;
 
 impl PeerContext {
     /// Whether a member may be one that was left out of a restore: it is an initial member, which has a name

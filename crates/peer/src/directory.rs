@@ -13,10 +13,10 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, mpsc, watch};
 use tonic::transport::Channel;
 
-use super::before_restore::Objection;
 use super::inbox::Inbox;
 use super::kinds::PeerKinds;
 use super::lane::Lane;
+use super::objection::Objection;
 use super::reverse_calls::{PendingSnapshot, ReverseCalls};
 use super::route::Route;
 

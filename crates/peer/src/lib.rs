@@ -58,6 +58,7 @@ mod link;
 mod link_error;
 mod member_address;
 mod newcomer;
+mod objection;
 mod other_cluster;
 mod outbox;
 mod pages;

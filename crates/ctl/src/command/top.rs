@@ -5,7 +5,6 @@
 
 mod callers;
 pub(super) mod programs;
-mod sample;
 mod view;
 mod writes;
 
@@ -25,9 +24,9 @@ use crate::Error;
 use crate::cli::Top;
 use crate::interrupt::Interrupt;
 use crate::print::Format;
+use crate::sample::{MemberRates, Sample};
 use crate::session::{Session, Settings};
 use callers::{CallerRates, Reports};
-use sample::{MemberRates, Sample};
 use writes::{Hottest, Writes};
 
 const PERIOD: Duration = Duration::from_secs(1);
@@ -99,29 +98,6 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
     };
     ratatui::restore();
     ended
-}
-
-/// A sentence for each endpoint whose member says in time why it does not serve.
-pub(crate) async fn outages(settings: Settings) -> Vec<String> {
-    let (settings, mut reading) = (Arc::new(settings), JoinSet::new());
-    for endpoint in settings.endpoints.clone() {
-        let settings = settings.clone();
-        reading.spawn(async move {
-            let text = timeout(TIMEOUT, settings.metrics_of(&endpoint))
-                .await
-                .ok()?
-                .ok()?;
-            let reason = Sample::parse(&text, Instant::now()).outage()?;
-            // The text comes from a server, and goes to a terminal.
-            let reason = reason.replace(char::is_control, " ");
-            Some(format!(
-                "The member at {endpoint} is running, and reports: {reason}."
-            ))
-        });
-    }
-    let mut lines: Vec<_> = reading.join_all().await.into_iter().flatten().collect();
-    lines.sort();
-    lines
 }
 
 async fn activity(reports: &mut Option<Reports>, writes: &mut Writes) -> (Hottest, CallerRates) {

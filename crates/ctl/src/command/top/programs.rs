@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use super::TIMEOUT;
-use super::sample::{Sample, label};
+use crate::sample::{Sample, label};
 use crate::session::Settings;
 
 const PROGRAM: &str = "ferrod_server_member_program";

@@ -9,9 +9,9 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::{Cell, Paragraph, Row, Table, Widget, Wrap};
 
 use super::callers::CallerRates;
-use super::sample::MemberRates;
 use super::writes::Hottest;
 use crate::directories::short_name;
+use crate::sample::MemberRates;
 
 /// Width of the first column, which also takes what is left.
 const NAME_WIDTH: u16 = 21;

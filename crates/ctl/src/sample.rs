@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tokio::time::Instant;
 
 /// The metrics of a member at one time.
-pub(super) struct Sample {
+pub(crate) struct Sample {
     at: Instant,
     /// The values by name. Each has the labels of its series as they are in the text.
     series: BTreeMap<String, Vec<(String, f64)>>,
@@ -13,36 +13,36 @@ pub(super) struct Sample {
 
 /// The numbers that are shown of a member.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct MemberRates {
-    pub(super) endpoint: String,
+pub(crate) struct MemberRates {
+    pub(crate) endpoint: String,
     /// Why there are no numbers.
-    pub(super) error: Option<String>,
+    pub(crate) error: Option<String>,
     /// Why writes through it fail.
-    pub(super) outage: Option<String>,
-    pub(super) role: &'static str,
-    pub(super) version: String,
+    pub(crate) outage: Option<String>,
+    pub(crate) role: &'static str,
+    pub(crate) version: String,
     /// Calls, ranges and changed keys per second.
-    pub(super) calls: f64,
-    pub(super) reads: f64,
-    pub(super) writes: f64,
+    pub(crate) calls: f64,
+    pub(crate) reads: f64,
+    pub(crate) writes: f64,
     /// Shares of one processor.
-    pub(super) cpu: f64,
+    pub(crate) cpu: f64,
     /// 99th percentiles in seconds; `None` if nothing was measured since the last sample.
-    pub(super) request: Option<f64>,
-    pub(super) sync: Option<f64>,
-    pub(super) apply: Option<f64>,
-    pub(super) db_bytes: f64,
-    pub(super) memory_bytes: f64,
-    pub(super) watchers: f64,
+    pub(crate) request: Option<f64>,
+    pub(crate) sync: Option<f64>,
+    pub(crate) apply: Option<f64>,
+    pub(crate) db_bytes: f64,
+    pub(crate) memory_bytes: f64,
+    pub(crate) watchers: f64,
     /// Committed entries that are not applied.
-    pub(super) lag: f64,
+    pub(crate) lag: f64,
     /// What it says about the programs of the members, if one of them runs etcd.
-    pub(super) programs: Vec<String>,
+    pub(crate) programs: Vec<String>,
 }
 
 impl Sample {
     /// Parses Prometheus' text format. Lines that are no metrics are skipped.
-    pub(super) fn parse(text: &str, at: Instant) -> Sample {
+    pub(crate) fn parse(text: &str, at: Instant) -> Sample {
         let mut series: BTreeMap<String, Vec<(String, f64)>> = BTreeMap::new();
         for line in text.lines().filter(|line| !line.starts_with('#')) {
             // A time may follow the value, but neither ferrod nor etcd writes one.
@@ -58,7 +58,7 @@ impl Sample {
         Sample { at, series }
     }
 
-    pub(super) fn all(&self, name: &str) -> &[(String, f64)] {
+    pub(crate) fn all(&self, name: &str) -> &[(String, f64)] {
         self.series.get(name).map_or(&[], Vec::as_slice)
     }
 
@@ -68,7 +68,7 @@ impl Sample {
     }
 
     /// Why writes fail. A member that has no log yet only tells that it recovers.
-    pub(super) fn outage(&self) -> Option<String> {
+    pub(crate) fn outage(&self) -> Option<String> {
         let mut causes = self.all("ferrod_server_writes_refused").iter();
         let worst = causes.find(|(_, value)| *value > 0.0);
         let reason = worst.and_then(|(labels, _)| label(labels, "reason"));
@@ -95,14 +95,14 @@ impl Sample {
 }
 
 /// The value of a label.
-pub(super) fn label<'l>(labels: &'l str, name: &str) -> Option<&'l str> {
+pub(crate) fn label<'l>(labels: &'l str, name: &str) -> Option<&'l str> {
     let (_, rest) = labels.split_once(&format!("{name}=\""))?;
     rest.split('"').next()
 }
 
 impl MemberRates {
     /// Compares two samples. Without the first one, there are no rates.
-    pub(super) fn new(
+    pub(crate) fn new(
         endpoint: String,
         before: Option<&Sample>,
         now: &Result<Sample, String>,
