@@ -1,6 +1,6 @@
 //! Maintenance calls, most of which concern a single member.
 
-use ferrod_proto::backup::{WriteFullRequest, WriteFullResponse};
+use ferrod_proto::backup::{WriteFullRequest, WriteFullResponse, WritersRequest, WritersResponse};
 use ferrod_proto::etcdserverpb::{
     AlarmMember, AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse,
     DowngradeRequest, DowngradeResponse, HashKvRequest, HashKvResponse, HashRequest, HashResponse,
@@ -22,6 +22,8 @@ const REVISION_AT: Method<RevisionAtRequest, RevisionAtResponse> =
     Method::repeatable("/ferrod.usage.v1.Timeline/RevisionAt");
 const WRITE_FULL: Method<WriteFullRequest, WriteFullResponse> =
     Method::repeatable("/ferrod.backup.v1.Backup/WriteFull");
+const WRITERS: Method<WritersRequest, WritersResponse> =
+    Method::repeatable("/ferrod.backup.v1.Backup/Writers");
 const HASH: Method<HashRequest, HashResponse> =
     Method::repeatable("/etcdserverpb.Maintenance/Hash");
 const HASH_KV: Method<HashKvRequest, HashKvResponse> =
@@ -58,6 +60,12 @@ impl Client {
     /// and then with that of the response until this has the backup. Only ferrod has this method.
     pub async fn write_full_backup(&self, ticket: u64) -> Result<WriteFullResponse, Error> {
         self.unary(WRITE_FULL, WriteFullRequest { ticket }).await
+    }
+
+    /// The ids by which this cluster's files in a continuous backup are told from those of its copies.
+    /// Only ferrod has this method.
+    pub async fn backup_writers(&self) -> Result<Vec<u64>, Error> {
+        Ok(self.unary(WRITERS, WritersRequest {}).await?.ids)
     }
 
     /// Hash of the whole backend of the answering member.

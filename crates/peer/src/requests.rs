@@ -196,6 +196,7 @@ pub struct LeaderClient {
     timeout: Duration,
     client: Mutex<Option<(MemberId, PeerClient<Channel>)>>,
     etcd: EtcdRequests,
+    context: std::sync::Weak<crate::PeerContext>,
 }
 
 impl LeaderClient {
@@ -213,6 +214,17 @@ impl LeaderClient {
             dialer,
             timeout,
             client: Mutex::new(None),
+            context: std::sync::Weak::new(),
+        }
+    }
+
+    /// Lets it tell the starts that this member knows.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_context(self, context: &Arc<crate::PeerContext>) -> LeaderClient {
+        LeaderClient {
+            context: Arc::downgrade(context),
+            ..self
         }
     }
 
@@ -356,6 +368,16 @@ async fn within<T>(
 }
 
 impl Peers for LeaderClient {
+    fn known_starts(&self) -> Vec<u64> {
+        self.context.upgrade().map_or_else(Vec::new, |context| {
+            [
+                context.incarnation.current().to_wire().nonces,
+                context.peer_incarnations.nonces(),
+            ]
+            .concat()
+        })
+    }
+
     fn kind(&self, member: MemberId) -> Option<PeerKind> {
         self.directory.kinds().of(member)
     }

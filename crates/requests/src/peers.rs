@@ -47,6 +47,12 @@ pub trait Peers: Send + Sync {
         Some(PeerKind::Ferrod)
     }
 
+    /// The random numbers of the recent starts of this member, the present one first, and of the
+    /// members that it has met. No cluster knows those of its copies.
+    fn known_starts(&self) -> Vec<u64> {
+        Vec::new()
+    }
+
     /// The version of a member that runs etcd.
     fn etcd_version(&self, _member: MemberId) -> Option<String> {
         None

@@ -24,7 +24,7 @@ use tonic::Status;
 
 use crate::dashboard;
 use ferrod_grpc::internal::InProcessClient;
-use ferrod_grpc::internal::dispatch::{TIMELINE_PATH, USAGE_PATH, WRITE_FULL_PATH};
+use ferrod_grpc::internal::dispatch::{TIMELINE_PATH, USAGE_PATH, WRITE_FULL_PATH, WRITERS_PATH};
 use ferrod_grpc::internal::reply::{self, ReplyBody};
 pub(crate) use origins::{ByDefault, Origins};
 pub(crate) use state::HttpState;
@@ -99,7 +99,7 @@ pub(crate) fn foreign_pages<B>(request: &Request<B>) -> Option<ByDefault> {
         }
         Some(Interface::Dashboard) => None,
         // A browser asks before it sends a gRPC call, which it can do over TLS.
-        None if [USAGE_PATH, TIMELINE_PATH, WRITE_FULL_PATH].contains(&path) => {
+        None if [USAGE_PATH, TIMELINE_PATH, WRITE_FULL_PATH, WRITERS_PATH].contains(&path) => {
             Some(ByDefault::None)
         }
         None => Rpc::from_path(path).map(|_| ByDefault::None),

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use ferrod_metrics::Rpc;
 use ferrod_proto::authpb::permission;
-use ferrod_proto::backup::WriteFullRequest;
+use ferrod_proto::backup::{WriteFullRequest, WritersRequest};
 use ferrod_proto::etcdserverpb::alarm_request::AlarmAction;
 use ferrod_proto::etcdserverpb::downgrade_request::DowngradeAction;
 use ferrod_proto::etcdserverpb::request_op::Request as Op;
@@ -62,6 +62,7 @@ audited! {
     UsageRequest: prefix,
     RevisionAtRequest: unix_micros,
     WriteFullRequest: ; ticket,
+    WritersRequest: ,
     DefragmentRequest: ,
     HashRequest: ,
     HashKvRequest: revision,

@@ -1,6 +1,6 @@
 //! ferrod's own service `Backup`.
 
-use ferrod_proto::backup::{WriteFullRequest, WriteFullResponse};
+use ferrod_proto::backup::{WriteFullRequest, WriteFullResponse, WritersRequest, WritersResponse};
 use tonic::Status;
 
 use super::dispatch::Call;
@@ -13,4 +13,10 @@ pub(super) async fn write_full(
     call.confirm_root().await?;
     let requests = &call.worker.services.full_requests;
     requests.wait(request.ticket).await
+}
+
+pub(super) async fn writers(call: &Call, _: WritersRequest) -> Result<WritersResponse, Status> {
+    Ok(WritersResponse {
+        ids: call.worker.engine.peers.known_starts(),
+    })
 }

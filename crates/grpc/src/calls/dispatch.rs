@@ -73,6 +73,7 @@ pub(crate) fn answer_with(
         Some(rpc) => (rpc, CallKind::Plain),
         None if path == USAGE_PATH => (Rpc::Status, CallKind::Usage),
         None if path == TIMELINE_PATH => (Rpc::Status, CallKind::Timeline),
+        None if path == WRITERS_PATH => (Rpc::Status, CallKind::Writers),
         None if path == WRITE_FULL_PATH => (Rpc::Snapshot, CallKind::WriteFull),
         None => return Either::Left(ready(reply::error(&unknown(path)))),
     };
@@ -86,6 +87,8 @@ pub const USAGE_PATH: &str = "/ferrod.usage.v1.Usage/Report";
 pub const TIMELINE_PATH: &str = "/ferrod.usage.v1.Timeline/RevisionAt";
 /// The path of ferrod's own method for a full backup in the bucket.
 pub const WRITE_FULL_PATH: &str = "/ferrod.backup.v1.Backup/WriteFull";
+/// The path of ferrod's own method for the writers of that backup.
+pub const WRITERS_PATH: &str = "/ferrod.backup.v1.Backup/Writers";
 
 /// What is special about a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -97,6 +100,8 @@ pub(super) enum CallKind {
     Usage,
     /// The same for [`TIMELINE_PATH`].
     Timeline,
+    /// The same for [`WRITERS_PATH`].
+    Writers,
     /// The method at [`WRITE_FULL_PATH`]. It is admitted and recorded as [`Rpc::Snapshot`].
     WriteFull,
 }
@@ -458,6 +463,7 @@ async fn route(call: &Call, body: &mut RequestBody) -> Answered {
         Rpc::MemberPromote => call.unary(body, cluster::member_promote).await,
         Rpc::Alarm => call.unary(body, maintenance::alarm).await,
         Rpc::Status if call.kind == CallKind::Usage => call.unary(body, usage::report).await,
+        Rpc::Status if call.kind == CallKind::Writers => call.unary(body, backup::writers).await,
         Rpc::Status if call.kind == CallKind::Timeline => {
             call.unary(body, timeline::revision_at).await
         }

@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::{BOOT_LEAP_MAX, Incarnation, Rollback, Start};
 
 const FILE: StateFile = StateFile::named(layout::MET);
+/// With so many, the file still fits into one block.
+const EARLIER_MAX: usize = 96;
 
 /// The latest start of each other member that this one has seen, stored in its directory.
 #[derive(Debug)]
@@ -27,6 +29,10 @@ pub struct PeerIncarnations {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct Known {
     members: BTreeMap<u64, Start>,
+    /// The random numbers of their earlier starts and of removed members, the latest first. The
+    /// continuous backup recognises its own files by them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    earlier: Vec<u64>,
 }
 
 /// The result of comparing a start with the latest one that was seen.
@@ -74,6 +80,11 @@ impl PeerIncarnations {
         self.known.lock().members.keys().copied().collect()
     }
 
+    /// The random numbers of all starts that are remembered.
+    pub(crate) fn nonces(&self) -> Vec<u64> {
+        self.known.lock().nonces().collect()
+    }
+
     /// Checks a start that a member claims, without waiting.
     pub(crate) fn check(&self, member: MemberId, claimed: &Incarnation) -> IncarnationCheck {
         self.known.lock().check(member, claimed)
@@ -96,8 +107,20 @@ impl PeerIncarnations {
         let mut known = self.known.lock().clone();
         let check = known.check(member, claimed);
         if let (IncarnationCheck::New, Some(start)) = (check, claimed.start()) {
+            let all: Vec<u64> = claimed
+                .nonces
+                .iter()
+                .copied()
+                .chain(known.nonces())
+                .collect();
             known.members.insert(member.0, start);
             known.members.retain(|id, _| !removed(MemberId(*id)));
+            let mut seen: BTreeSet<u64> = known.members.values().map(|it| it.nonce).collect();
+            known.earlier = all
+                .into_iter()
+                .filter(|it| seen.insert(*it))
+                .take(EARLIER_MAX)
+                .collect();
             match FILE.write(&self.dir, &known) {
                 Ok(()) => {}
                 // The file is unchanged. The member is accepted nevertheless, and its start is
@@ -114,6 +137,11 @@ impl PeerIncarnations {
 }
 
 impl Known {
+    fn nonces(&self) -> impl Iterator<Item = u64> {
+        let latest = self.members.values().map(|start| start.nonce);
+        latest.chain(self.earlier.iter().copied())
+    }
+
     fn check(&self, member: MemberId, claimed: &Incarnation) -> IncarnationCheck {
         let seen = self.members.get(&member.0).copied();
         let boot = seen.map_or(0, |seen| seen.boot);

@@ -148,7 +148,7 @@ pub(super) fn start(
     );
     let ids = RequestIds::new(shared.member, millis);
     let fatal = shared.fatal.clone();
-    let engine = shared.engine(config, node.handle(), renewals, ids, dialer, random);
+    let engine = shared.engine(config, node.handle(), renewals, ids, &peers, random);
     let engine = Arc::new(engine);
     let flush = FlushLoop::new(&engine, flusher, config.compaction.sleep_interval, fatal);
     let flush = std::thread::Builder::new()
@@ -382,15 +382,16 @@ impl SharedParts {
         node: &NodeHandle,
         renewals: RenewalQueue,
         ids: RequestIds,
-        dialer: &PeerDialer,
+        peers: &Arc<PeerContext>,
         random: RealRandom,
     ) -> Engine {
         let leader_client = LeaderClient::new(
             self.cluster_id,
             self.directory.clone(),
-            dialer.clone(),
+            peers.dialer.clone(),
             config.request_timeout(),
-        );
+        )
+        .with_context(peers);
         Engine {
             cluster_id: self.cluster_id,
             member: self.member,
