@@ -3,4 +3,5 @@
 pub use crate::database::{adopted_level, apply_offline};
 pub use crate::lock::held_lock;
 pub use crate::placeholder::{is_placeholder, remove_placeholder, write_placeholder};
+pub use crate::restored_from::RestoredFrom;
 pub use crate::watched::{Displacement, WatchedDirectories};

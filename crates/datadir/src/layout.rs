@@ -52,6 +52,9 @@ pub const ETCD_SNAPSHOT: &str = "etcd-snapshot.tmp";
 pub const QUOTA: &str = "quota";
 /// In `member`: what the log began with.
 pub const ORIGIN: &str = "origin";
+/// In `member`: the moment of a continuous backup that it was restored from.
+#[doc(hidden)]
+pub const RESTORED_FROM: &str = "restored-from";
 /// In `member`: exists while the member recovers from its peers.
 pub const RECOVERING: &str = "recovering";
 /// In `member`: exists while the member replaces its database.

@@ -39,6 +39,8 @@ mod owner;
 #[cfg(feature = "files")]
 mod placeholder;
 #[cfg(feature = "files")]
+mod restored_from;
+#[cfg(feature = "files")]
 mod state_file;
 #[cfg(feature = "files")]
 mod stopped;

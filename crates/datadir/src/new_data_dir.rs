@@ -13,6 +13,8 @@ use ferrod_env::files::{OwnerOnly as _, keep_owner, open_dir, sync_dir};
 
 use crate::error::Error;
 use crate::layout::{self, LOCK_FILE, LOST_AND_FOUND};
+use crate::lock::DirLock;
+use crate::restored_from::RestoredFrom;
 use crate::state_file::StateFile;
 
 const BUILT_WAL: &str = "wal.tmp";
@@ -44,6 +46,55 @@ impl NewDataDir {
     /// # Errors
     /// [`Error::Unfit`], with the texts of etcdutl if there are files already.
     pub fn begin(data_dir: &Path, wal_dir: Option<&Path>) -> Result<NewDataDir, Error> {
+        NewDataDir::claim(data_dir, wal_dir, false)
+    }
+
+    /// As [`NewDataDir::begin`], but an unused standby may be there until
+    /// [`NewDataDir::remove_standby`].
+    #[doc(hidden)]
+    pub fn begin_beside_standby(
+        data_dir: &Path,
+        wal_dir: Option<&Path>,
+    ) -> Result<NewDataDir, Error> {
+        let standby = RestoredFrom::of_unused_standby(&layout::member_dir(data_dir));
+        NewDataDir::claim(data_dir, wal_dir, standby.is_some())
+    }
+
+    /// Removes the standby, unless a member has started with it meanwhile.
+    #[doc(hidden)]
+    pub fn remove_standby(&self) -> Result<(), Error> {
+        let member = layout::member_dir(&self.data_dir);
+        let lock = DirLock::exclusive(&self.data_dir)?;
+        if lock.is_none() || RestoredFrom::of_unused_standby(&member).is_none() {
+            return Err(Error::InUse(format!(
+                "a member has started in {}",
+                self.data_dir.display()
+            )));
+        }
+        let unlink = |path: PathBuf| {
+            fs::remove_file(&path).map_err(|error| Error::file("remove", &path, error))
+        };
+        if let Some(dir) = &self.wal_dir {
+            let names = names(dir).map_err(|error| Error::file("open", dir, error))?;
+            names
+                .iter()
+                .map(|name| dir.join(name))
+                .filter(|path| path.extension().is_some_and(|it| it == "wal"))
+                .try_for_each(unlink)?;
+        }
+        // After a crash, no half of a member is left.
+        let old = self.built_member.join("standby");
+        fs::rename(&member, &old).map_err(|error| Error::file("rename", &member, error))?;
+        remove(&old)?;
+        // It may belong to another user than the member's.
+        unlink(self.data_dir.join(LOCK_FILE))
+    }
+
+    fn claim(
+        data_dir: &Path,
+        wal_dir: Option<&Path>,
+        has_standby: bool,
+    ) -> Result<NewDataDir, Error> {
         let (given, data_dir) = (data_dir, plain(data_dir)?);
         let member = layout::member_dir(&data_dir);
         let wal = wal_dir.map_or_else(|| Ok(layout::wal_dir(&member, None)), plain)?;
@@ -65,12 +116,17 @@ impl NewDataDir {
             created,
         };
         let mut own = vec![&new.built_member, &wal];
-        own.extend(has_only_a_refusal(&member).then_some(&member));
+        own.extend((has_standby || has_only_a_refusal(&member)).then_some(&member));
         if !is_empty(&new.data_dir, &own) {
             let message = format!("data-dir {given:?} not empty or could not be read");
             return Err(Error::Unfit(message));
         }
-        if let Some(given) = wal_dir.filter(|_| wal.exists() && !is_empty(&wal, &[&new.built_wal]))
+        // A member that has used a log leaves its lock file there.
+        let is_of_standby = has_standby
+            && !wal.join(LOCK_FILE).exists()
+            && (new.wal_dir.is_none() || !layout::wal_dir(&member, None).exists());
+        if let Some(given) =
+            wal_dir.filter(|_| !is_of_standby && wal.exists() && !is_empty(&wal, &[&new.built_wal]))
         {
             return Err(Error::Unfit(format!("wal-dir {given:?} exists")));
         }

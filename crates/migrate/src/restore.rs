@@ -45,11 +45,26 @@ impl Restore {
     /// # Errors
     /// [`Error::Directory`].
     pub fn begin(dirs: &Directories) -> Result<Restore, Error> {
-        Ok(Restore {
-            new: NewDataDir::begin(&dirs.data_dir, dirs.wal_dir.as_deref())?,
+        let new = NewDataDir::begin(&dirs.data_dir, dirs.wal_dir.as_deref())?;
+        Ok(Restore::in_directory(new))
+    }
+
+    /// Restores into directories that the caller has claimed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_directory(new: NewDataDir) -> Restore {
+        Restore {
+            new,
             bump: 0,
             verifies: true,
-        })
+        }
+    }
+
+    /// The directories.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn directory(&self) -> &NewDataDir {
+        &self.new
     }
 
     /// Raises the revision by this much, and marks all before it as compacted.
