@@ -3,20 +3,21 @@
 use std::cell::Cell;
 use std::fmt;
 use std::io::{Cursor, Read, Write as _};
+use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use object_store::ObjectMeta;
 
 use crate::access::BucketAccess;
 use crate::bucket::{Bucket, Pending, Upload};
-use crate::catalog::Catalog;
-use crate::envelope::{self, Sealer};
+use crate::envelope::{self, Format, Sealer};
 use crate::error::Error;
 use crate::keys::BackupKeys;
-use crate::log_file::{self, LogRecord};
+use crate::log_file::{self, LogHeader, LogRecord};
 use crate::names::{self, File, FileKind, Generation, Moment};
+
+const TEXT_BYTES_MAX: u64 = 16 << 20;
 
 /// The backups under one URL. Clones share the connections.
 ///
@@ -25,7 +26,9 @@ use crate::names::{self, File, FileKind, Generation, Moment};
 /// [`Error::File`] or [`Error::Key`].
 #[derive(Clone)]
 pub struct Archive {
-    bucket: Bucket,
+    pub(crate) bucket: Bucket,
+    /// Then lists are not sorted, and cost nothing.
+    pub(crate) is_directory: bool,
     keys: Option<Arc<BackupKeys>>,
 }
 
@@ -50,6 +53,7 @@ impl Archive {
             .map(BackupKeys::read)
             .transpose()?;
         Ok(Archive {
+            is_directory: url::Url::parse(&access.url).is_ok_and(|url| url.scheme() == "file"),
             keys: keys.map(Arc::new),
             bucket: Bucket::open(access, creates)?,
         })
@@ -66,6 +70,12 @@ impl Archive {
         self.bucket.is_canceled()
     }
 
+    /// Whether the URL is a directory, where requests cost nothing.
+    #[must_use]
+    pub fn is_directory(&self) -> bool {
+        self.is_directory
+    }
+
     /// The ids of the clusters that have files, in order.
     pub fn clusters(&self) -> Result<Vec<u64>, Error> {
         let folders = self.bucket.folders("")?;
@@ -77,7 +87,7 @@ impl Archive {
         Ok(ids)
     }
 
-    /// The generations of a cluster, in the order of their numbers.
+    /// The folders of a cluster, in the order of their numbers.
     pub fn generations(&self, cluster: u64) -> Result<Vec<Generation>, Error> {
         let folders = self.bucket.folders(&names::cluster_folder(cluster))?;
         let mut all: Vec<Generation> = folders
@@ -88,7 +98,7 @@ impl Archive {
         Ok(all)
     }
 
-    /// The generations of a cluster with the highest number. There is rarely more than one.
+    /// The folders of a cluster with the highest number.
     pub fn newest_generations(&self, cluster: u64) -> Result<Vec<Generation>, Error> {
         let mut all = self.generations(cluster)?;
         let highest = all.last().map(|generation| generation.number);
@@ -96,35 +106,17 @@ impl Archive {
         Ok(all)
     }
 
-    /// Lists all files of a cluster.
-    pub fn catalog(&self, cluster: u64) -> Result<Catalog, Error> {
-        settled(|| self.files(&names::cluster_folder(cluster), None))
-    }
-
-    /// Lists only the newest full backup of each generation, and the log after it.
-    pub fn recent_catalog(&self, cluster: u64) -> Result<Catalog, Error> {
-        settled(|| {
-            let mut files = Vec::new();
-            for generation in self.generations(cluster)? {
-                let full = self.full_backups(generation)?.pop();
-                files.extend(self.logs_from(generation, full.map_or(0, |file| file.end.index))?);
-                files.extend(full);
-            }
-            Ok(files)
-        })
-    }
-
     /// Whether a file is still there.
     pub fn has(&self, file: File) -> Result<bool, Error> {
         self.bucket.has(&file.name())
     }
 
-    /// The full backups of a generation, in order.
+    /// The full backups in a folder, in order.
     pub fn full_backups(&self, generation: Generation) -> Result<Vec<File>, Error> {
         self.files(&format!("{generation}/full"), None)
     }
 
-    /// The log files of a generation that end at this index or later, in order.
+    /// The log files in a folder that end at this index or later, in order.
     pub fn logs_from(&self, generation: Generation, index: u64) -> Result<Vec<File>, Error> {
         let folder = format!("{generation}/log");
         let mut files = self.files(&folder, Some(&format!("{folder}/{index:020}")))?;
@@ -133,27 +125,65 @@ impl Archive {
         Ok(files)
     }
 
+    /// As [`Archive::logs_from`], in any order, and with the memory of one page.
+    #[doc(hidden)]
+    pub fn fold_logs<S: Send + 'static>(
+        &self,
+        generation: Generation,
+        ends: RangeInclusive<u64>,
+        state: S,
+        step: fn(&mut S, File),
+    ) -> Result<S, Error> {
+        let folder = format!("{generation}/log");
+        let after = format!("{folder}/{:020}", ends.start());
+        self.bucket
+            .fold(&folder, Some(&after), state, move |state, object| {
+                if let Some(file) = File::of(object).filter(|it| ends.contains(&it.end.index)) {
+                    step(state, file);
+                }
+            })
+    }
+
     fn files(&self, folder: &str, after: Option<&str>) -> Result<Vec<File>, Error> {
-        let mut files = self.bucket.list(folder, after, parse)?;
+        let mut files = self.bucket.list(folder, after, File::of)?;
         files.sort_unstable();
         Ok(files)
     }
 
-    /// Removes some files of a folder, and returns their number.
-    pub(crate) fn remove(
-        &self,
-        folder: &str,
-        is_expired: impl Fn(File) -> bool + Send + 'static,
-    ) -> Result<u64, Error> {
-        self.bucket
-            .remove(folder, move |object| parse(object).is_some_and(&is_expired))
+    /// Writes a small file that has only names, and so needs no key.
+    pub(crate) fn write_text(&self, name: &str, text: &str) -> Result<(), Error> {
+        let seal = || {
+            let mut sealer = Sealer::begin(name, Format::Two, None, self.bucket.upload(name, 0))?;
+            sealer.content().write_all(text.as_bytes())?;
+            sealer.finish()
+        };
+        seal().map_err(Error::of_writing)?.finish().map(drop)
     }
 
-    /// Writes consecutive records as one file.
+    /// Reads such a file. Returns `None` if it is missing or damaged.
+    pub(crate) fn read_text(&self, name: &str) -> Result<Option<String>, Error> {
+        let bytes = match self.bucket.get(name).wait() {
+            Err(Error::File { .. }) => return Ok(None),
+            bytes => Cursor::new(bytes?),
+        };
+        let opened = envelope::open(name, None, bytes).ok();
+        Ok(opened.and_then(|(_, text)| std::io::read_to_string(text.take(TEXT_BYTES_MAX)).ok()))
+    }
+
+    /// Writes consecutive records as one file of format 1, which is not tied to a predecessor.
     ///
     /// # Panics
     /// If there is none, or the state after the last one is not known.
     pub fn write_log(&self, generation: Generation, records: &[LogRecord]) -> Result<File, Error> {
+        self.write_records(generation, None, records)
+    }
+
+    pub(crate) fn write_records(
+        &self,
+        generation: Generation,
+        header: Option<LogHeader>,
+        records: &[LogRecord],
+    ) -> Result<File, Error> {
         let (first, last) = (records[0].index, &records[records.len() - 1]);
         assert_eq!(
             last.index - first + 1,
@@ -166,7 +196,14 @@ impl Archive {
             revision: state.revision,
             time: last.time,
         };
-        let mut writer = self.begin(generation, FileKind::Log { first }, end, 0)?;
+        let file = File {
+            generation,
+            end,
+            kind: FileKind::Log { first },
+            bytes: 0,
+        };
+        let mut writer = self.begin(file, header.map_or(Format::One, |_| Format::Two))?;
+        writer.write(&header.map(LogHeader::encode).unwrap_or_default())?;
         log_file::encode(records, writer.sealer.content()).map_err(Error::of_writing)?;
         writer.finish()
     }
@@ -178,27 +215,22 @@ impl Archive {
         end: Moment,
         expected_bytes: u64,
     ) -> Result<FullWriter, Error> {
-        self.begin(generation, FileKind::Full, end, expected_bytes)
-    }
-
-    fn begin(
-        &self,
-        generation: Generation,
-        kind: FileKind,
-        end: Moment,
-        bytes: u64,
-    ) -> Result<FullWriter, Error> {
         let file = File {
             generation,
             end,
-            kind,
-            bytes,
+            kind: FileKind::Full,
+            bytes: expected_bytes,
         };
+        self.begin(file, Format::One)
+    }
+
+    fn begin(&self, file: File, format: Format) -> Result<FullWriter, Error> {
         let name = file.name();
         let sealer = Sealer::begin(
             &name,
+            format,
             self.keys.as_deref(),
-            self.bucket.upload(&name, bytes),
+            self.bucket.upload(&name, file.bytes),
         );
         let sealer = sealer.map_err(Error::of_writing)?;
         Ok(FullWriter { file, sealer })
@@ -219,34 +251,13 @@ impl Archive {
         let name = file.name();
         let download = self.bucket.download(&name, file.bytes);
         let read_bytes = download.position();
-        let content = envelope::open(&name, self.keys.as_deref(), download)?;
+        let (_, content) = envelope::open(&name, self.keys.as_deref(), download)?;
         Ok(FullReader {
             name,
             content,
             read_bytes,
         })
     }
-}
-
-fn parse(object: &ObjectMeta) -> Option<File> {
-    File::parse(object.location.as_ref(), object.size)
-}
-
-/// Makes a catalog. The list of a directory that is being written may have a file and lack the one
-/// before it, so a hole is looked at again.
-fn settled(list: impl Fn() -> Result<Vec<File>, Error>) -> Result<Catalog, Error> {
-    let catalog = Catalog::new(list()?);
-    let Some(last) = catalog
-        .last_file()
-        .filter(|_| !catalog.is_unbroken_at_its_end())
-    else {
-        return Ok(catalog);
-    };
-    let mut files = list()?;
-    files.retain(|file| {
-        file.is_full() || file.generation != last.generation || file.end <= last.end
-    });
-    Ok(Catalog::new(files))
 }
 
 impl fmt::Debug for Archive {
@@ -309,8 +320,20 @@ pub struct FetchedLog {
 impl FetchedLog {
     /// Waits for the file, and verifies it.
     pub fn records(self) -> Result<Vec<LogRecord>, Error> {
-        let bytes = Cursor::new(self.bytes.wait()?);
-        let content = envelope::open(&self.file.name(), self.keys.as_deref(), bytes)?;
-        log_file::decode(&self.file, content)
+        Ok(self.read()?.1)
+    }
+
+    /// The same, with its header.
+    #[doc(hidden)]
+    pub fn read(self) -> Result<(LogHeader, Vec<LogRecord>), Error> {
+        let (name, bytes) = (self.file.name(), Cursor::new(self.bytes.wait()?));
+        let (format, mut content) = envelope::open(&name, self.keys.as_deref(), bytes)?;
+        let header = match format {
+            Format::One => LogHeader::default(),
+            Format::Two => {
+                LogHeader::decode(&mut content).map_err(|error| Error::of_reading(&name, error))?
+            }
+        };
+        Ok((header, log_file::decode(&self.file, content)?))
     }
 }

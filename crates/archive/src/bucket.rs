@@ -8,6 +8,7 @@ mod backoff;
 mod download;
 mod failure;
 mod listing;
+mod page;
 mod retry;
 mod upload;
 

@@ -1,18 +1,24 @@
 //! What the files of one cluster can restore, judged by their names.
 
+use crate::archive::Archive;
+use crate::descent::{Descent, LineSelector};
+use crate::error::Error;
 use crate::names::{File, Generation, Moment};
+use crate::plan::{RestorePlan, Target};
 
 /// The files of one cluster.
 #[derive(Debug, Clone)]
 pub struct Catalog {
-    /// By generation, the newest last, and in each by their ends.
-    pub(crate) files: Vec<File>,
+    /// With all files that were listed.
+    descent: Descent,
+    only: Option<u32>,
     windows: Vec<BackupWindow>,
 }
 
 /// Files that restore every moment from the first of their full backups to the end of their log.
 #[derive(Debug, Clone)]
 pub struct BackupWindow {
+    head: Generation,
     /// At least one, in order.
     pub(crate) full: Vec<File>,
     /// An unbroken log from the first full backup on, in order. Files may overlap.
@@ -24,6 +30,13 @@ impl BackupWindow {
     #[must_use]
     pub fn generation(&self) -> Generation {
         self.full[0].generation
+    }
+
+    /// The last turn of its line.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn head(&self) -> Generation {
+        self.head
     }
 
     /// The oldest moment.
@@ -52,68 +65,135 @@ impl BackupWindow {
     }
 }
 
+impl Archive {
+    /// Lists all files of a cluster.
+    pub fn catalog(&self, cluster: u64) -> Result<Catalog, Error> {
+        self.list_logs(self.descent(cluster)?, |_| 0)
+    }
+
+    /// Lists only the newest full backup of each generation, and the log after it.
+    pub fn recent_catalog(&self, cluster: u64) -> Result<Catalog, Error> {
+        let descent = self.descent(cluster)?;
+        let newest = |head| descent.full_backups(head).pop();
+        let bases: Vec<File> = descent.heads().into_iter().filter_map(newest).collect();
+        self.list_logs(descent, |number| {
+            let own = bases.iter().filter(|it| it.generation.number == number);
+            own.map(|it| it.end.index).min().unwrap_or(0)
+        })
+    }
+
+    /// The list of a directory that is being written may have a file and lack the one before it. So
+    /// this second list ends where the first one did.
+    fn list_logs(
+        &self,
+        mut descent: Descent,
+        first: impl Fn(u32) -> u64,
+    ) -> Result<Catalog, Error> {
+        for turn in descent.turns.values_mut() {
+            let (from, end) = (first(turn.folder.number), turn.log_end().index);
+            turn.full.retain(|file| file.end.index >= from);
+            if from <= end && (from < turn.listed_from || self.is_directory) {
+                (turn.listed_from, turn.logs) = (from, self.logs_from(turn.folder, from)?);
+                turn.logs.retain(|file| file.end.index <= end);
+            }
+        }
+        Ok(Catalog::new(descent, None))
+    }
+}
+
 impl Catalog {
-    pub(crate) fn new(mut files: Vec<File>) -> Catalog {
-        files.sort_unstable();
-        files.dedup();
-        let mut generations: Vec<&[File]> = files
-            .chunk_by(|a, b| a.generation == b.generation)
-            .collect();
-        // Of two that began at the same time, the one that went on is the newer.
-        generations.sort_by_key(|files| (files[0].generation.number, files[files.len() - 1].end));
+    pub(crate) fn new(descent: Descent, only: Option<u32>) -> Catalog {
+        let of_line = |head| {
+            windows(
+                head,
+                &descent.full_backups(head),
+                &descent.listed_logs(head),
+            )
+        };
         Catalog {
-            windows: generations
-                .iter()
-                .flat_map(|files| windows(files))
+            windows: heads(&descent, only)
+                .into_iter()
+                .flat_map(of_line)
                 .collect(),
-            files: generations.concat(),
+            descent,
+            only,
         }
     }
 
-    /// The windows, the oldest first.
+    /// The windows, the oldest first. Each branch of a fork has its own.
     #[must_use]
     pub fn windows(&self) -> &[BackupWindow] {
         &self.windows
     }
 
+    /// How they descend from each other.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn descent(&self) -> &Descent {
+        &self.descent
+    }
+
     /// The same with only the generations that have this number.
     #[must_use]
     pub fn only(&self, number: u32) -> Catalog {
-        let files = self
-            .files
-            .iter()
-            .filter(|file| file.generation.number == number);
-        Catalog::new(files.copied().collect())
+        Catalog::new(self.descent.clone(), Some(number))
     }
 
     /// The file with the newest entry.
     #[must_use]
     pub fn last_file(&self) -> Option<File> {
-        self.files.last().copied()
+        let head = heads(&self.descent, self.only).pop()?;
+        let files = self.descent.full_backups(head).into_iter();
+        files
+            .chain(self.descent.last_log(head))
+            .max_by_key(|file| file.end)
     }
 
     /// Whether the newest entry is in a window.
     #[must_use]
     pub fn is_unbroken_at_its_end(&self) -> bool {
-        let of_window = self
-            .windows
+        self.windows
             .last()
-            .map(|window| (window.generation(), window.last().index));
-        of_window
+            .map(|it| (it.head.number, it.last().index))
             == self
-                .files
-                .last()
-                .map(|file| (file.generation, file.end.index))
+                .last_file()
+                .map(|it| (it.generation.number, it.end.index))
+    }
+
+    /// Plans with the line that has the moment.
+    ///
+    /// # Errors
+    /// [`Error::Moment`], which says what can be restored instead.
+    pub fn plan(&self, target: Target) -> Result<RestorePlan, Error> {
+        let selector = LineSelector {
+            generation: self.only,
+            ..LineSelector::default()
+        };
+        let descent = &self.descent;
+        let explain = |it| Error::Moment(descent.explain(it, target, &|_| None).to_string());
+        let head = descent.choose(&selector, target).map_err(explain)?;
+        descent.plan(
+            head,
+            target,
+            &descent.full_backups(head),
+            &descent.listed_logs(head),
+        )
     }
 }
 
-/// The windows of one generation.
-fn windows(files: &[File]) -> Vec<BackupWindow> {
-    let (full, mut logs): (Vec<File>, Vec<File>) = files.iter().partition(|file| file.is_full());
+fn heads(descent: &Descent, only: Option<u32>) -> Vec<Generation> {
+    let mut heads = descent.heads();
+    heads.retain(|head| only.is_none_or(|number| head.number == number));
+    heads
+}
+
+/// The windows of one line, whose full backups are in order.
+pub(crate) fn windows(head: Generation, full: &[File], logs: &[File]) -> Vec<BackupWindow> {
+    let mut logs = logs.to_vec();
     logs.sort_by_key(|file| (file.follows(), std::cmp::Reverse(file.end.index)));
     let mut logs = logs.into_iter().peekable();
     let mut windows: Vec<BackupWindow> = Vec::new();
-    for full in full {
+    for &full in full {
         match windows.last_mut() {
             Some(window) if full.end.index <= window.last().index => window.full.push(full),
             _ => {
@@ -126,6 +206,7 @@ fn windows(files: &[File]) -> Vec<BackupWindow> {
                     }
                 }
                 windows.push(BackupWindow {
+                    head,
                     full: vec![full],
                     logs: chain,
                 });

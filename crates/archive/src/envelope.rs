@@ -1,4 +1,4 @@
-//! What all files have around their content: format 1.
+//! What all files have around their content.
 //!
 //! ```text
 //! file  = age(frame), or the frame alone if there are no keys
@@ -7,7 +7,8 @@
 //! ```
 //!
 //! The name is the path below the URL. So a file that was renamed, or copied from another cluster,
-//! is noticed.
+//! is noticed. In format 2, its folder stands for the writer. Full backups have not changed since
+//! format 1, and still say so.
 
 use std::io::{self, BufRead as _, BufReader, Read, Write};
 
@@ -18,11 +19,16 @@ use crate::error::Error;
 use crate::keys::BackupKeys;
 
 const MAGIC: &[u8; 13] = b"ferrod backup";
-const FORMAT: u8 = 1;
 const AGE_MAGIC: &[u8] = b"age-encryption.org/";
 const ZSTD_MAGIC: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
 /// The fastest of the usual levels, because the leader has other work.
 const LEVEL: i32 = 1;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Format {
+    One = 1,
+    Two = 2,
+}
 
 /// Writes the content of a file.
 pub(crate) struct Sealer<W: Write>(zstd::Encoder<'static, Sink<W>>);
@@ -33,7 +39,12 @@ enum Sink<W> {
 }
 
 impl<W: Write> Sealer<W> {
-    pub(crate) fn begin(name: &str, keys: Option<&BackupKeys>, out: W) -> io::Result<Sealer<W>> {
+    pub(crate) fn begin(
+        name: &str,
+        format: Format,
+        keys: Option<&BackupKeys>,
+        out: W,
+    ) -> io::Result<Sealer<W>> {
         let sink = match keys {
             None => Sink::Plain(out),
             Some(keys) => {
@@ -45,7 +56,7 @@ impl<W: Write> Sealer<W> {
         let mut frame = zstd::Encoder::new(sink, LEVEL)?;
         frame.include_checksum(true)?;
         let length = u8::try_from(name.len()).map_err(io::Error::other)?;
-        frame.write_all(&[MAGIC, &[FORMAT, length][..], name.as_bytes()].concat())?;
+        frame.write_all(&[MAGIC, &[format as u8, length][..], name.as_bytes()].concat())?;
         Ok(Sealer(frame))
     }
 
@@ -79,7 +90,7 @@ pub(crate) fn open(
     name: &str,
     keys: Option<&BackupKeys>,
     file: impl Read + 'static,
-) -> Result<Box<dyn Read>, Error> {
+) -> Result<(Format, Box<dyn Read>), Error> {
     let unreadable = |error| Error::of_reading(name, error);
     let wrong_key = |problem| Error::Key {
         name: name.to_owned(),
@@ -116,11 +127,10 @@ pub(crate) fn open(
         _ => return Err(Error::file(name, "is damaged, or no file of a backup")),
     };
     let mut content = zstd::Decoder::new(frame).map_err(unreadable)?;
-    check_header(name, &mut content)?;
-    Ok(Box::new(content))
+    Ok((check_header(name, &mut content)?, Box::new(content)))
 }
 
-fn check_header(name: &str, content: &mut impl Read) -> Result<(), Error> {
+fn check_header(name: &str, content: &mut impl Read) -> Result<Format, Error> {
     let unreadable = |error| Error::of_reading(name, error);
     let mut header = [0; MAGIC.len() + 2];
     content.read_exact(&mut header).map_err(unreadable)?;
@@ -128,10 +138,13 @@ fn check_header(name: &str, content: &mut impl Read) -> Result<(), Error> {
     if magic != *MAGIC {
         return Err(Error::file(name, "is damaged, or no file of a backup"));
     }
-    if format != FORMAT {
+    let Some(known) = [Format::One, Format::Two]
+        .into_iter()
+        .find(|it| *it as u8 == format)
+    else {
         let problem = format!("has format {format}: it is damaged, or needs a later release");
         return Err(Error::file(name, problem));
-    }
+    };
     let mut written_as = vec![0; length.into()];
     content.read_exact(&mut written_as).map_err(unreadable)?;
     if written_as != name.as_bytes() {
@@ -141,5 +154,5 @@ fn check_header(name: &str, content: &mut impl Read) -> Result<(), Error> {
         );
         return Err(Error::file(name, problem));
     }
-    Ok(())
+    Ok(known)
 }

@@ -36,6 +36,9 @@ pub enum Error {
     /// The backup does not have the requested moment.
     #[error("{0}")]
     Moment(String),
+    /// Several lines may be meant. The text lists them.
+    #[error("{0}")]
+    Uncertain(String),
     /// [`Archive::cancel`](crate::Archive::cancel) was called.
     #[error("interrupted")]
     Canceled,
@@ -78,7 +81,9 @@ impl Error {
         match self {
             Error::Bucket { cause, .. } => *cause,
             Error::File { .. } | Error::Key { .. } => Cause::Damaged,
-            Error::Settings(_) | Error::Moment(_) | Error::Canceled => Cause::Local,
+            Error::Settings(_) | Error::Moment(_) | Error::Uncertain(_) | Error::Canceled => {
+                Cause::Local
+            }
         }
     }
 

@@ -4,7 +4,8 @@
 //! which knows the [`BackupWindow`]s that can be restored and the [`RestorePlan`] for one moment. A [`Retention`]
 //! says which files are kept. All functions block; requests run on a thread of the archive.
 //!
-//! `names.rs`, `envelope.rs` and `log_file.rs` describe the format.
+//! `names.rs`, `origin.rs`, `envelope.rs` and `log_file.rs` describe the format. `descent.rs` tells the
+//! histories apart that share a cluster id.
 //!
 //! ```
 //! use ferrod_archive::{BucketAccess, Archive, Generation, LogRecord, RecordKind, RecordedState};
@@ -32,18 +33,28 @@ mod access;
 mod archive;
 mod bucket;
 mod catalog;
+mod crossing;
+mod descent;
 mod envelope;
 mod error;
+#[doc(hidden)]
+pub mod internal;
 mod keys;
+mod listing;
 mod log_file;
 mod names;
+mod origin;
 mod plan;
 mod provider;
+mod refusal;
 mod retention;
 mod secrets;
+mod survey;
 #[cfg(test)]
 mod tests;
 mod time;
+mod turn;
+mod writer;
 
 pub use access::BucketAccess;
 pub use archive::{Archive, FetchedLog, FullReader, FullWriter};

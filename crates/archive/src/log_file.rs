@@ -4,6 +4,12 @@
 //! term, 8 bytes | time in ms since 1970, 8 | revision, 8 | hash, 8 | level, 1 | kind, 1 | length, 4 | payload
 //! ```
 //!
+//! In format 2, these come first, to tie the file to the state at the end of its predecessor:
+//!
+//! ```text
+//! revision, 8 bytes | hash, 8 | number of keys when the file was written, 8
+//! ```
+//!
 //! Numbers are little endian. A revision of 0 means that revision and hash are not known.
 
 use std::io::{self, BufWriter, Read, Write};
@@ -35,6 +41,48 @@ pub struct LogRecord {
     pub payload: Bytes,
     /// Not known for an entry that was applied before the member started.
     pub after: Option<RecordedState>,
+}
+
+impl LogRecord {
+    /// Whether two members have recorded the same entry. Their clocks may differ.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_same_entry(&self, other: &LogRecord) -> bool {
+        (self.index, self.term, self.kind, &self.payload)
+            == (other.index, other.term, other.kind, &other.payload)
+            && self
+                .after
+                .zip(other.after)
+                .is_none_or(|(one, other)| one == other)
+    }
+}
+
+/// What a log file says besides its records. In format 1, nothing.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct LogHeader {
+    /// The state before the first record, unless the file is the first of its generation.
+    pub before: Option<RecordedState>,
+    /// The number of keys when the file was written.
+    pub keys: Option<u64>,
+}
+
+impl LogHeader {
+    pub(crate) fn encode(self) -> Vec<u8> {
+        let (revision, hash) = self.before.map_or((0, 0), |it| (it.revision, it.hash));
+        let numbers = [revision.cast_unsigned(), hash, self.keys.unwrap_or(0)];
+        numbers.map(u64::to_le_bytes).concat()
+    }
+
+    pub(crate) fn decode(content: &mut impl Read) -> io::Result<LogHeader> {
+        let mut bytes = [0; 24];
+        content.read_exact(&mut bytes)?;
+        let mut rest = &bytes[..];
+        let (revision, hash) = (rest.get_i64_le(), rest.get_u64_le());
+        Ok(LogHeader {
+            before: (revision != 0).then_some(RecordedState { revision, hash }),
+            keys: Some(rest.get_u64_le()),
+        })
+    }
 }
 
 /// What an entry does.

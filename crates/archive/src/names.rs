@@ -1,34 +1,48 @@
 //! The names of the files, which tell all that a list or a plan needs.
 //!
 //! ```text
+//! CLUSTER/NUMBER-NONCE/begin                      origin.rs
+//! CLUSTER/NUMBER-NONCE/end/INDEX                  the turn is retired, unless its log goes on
 //! CLUSTER/NUMBER-NONCE/full/INDEX-REVISION-TIME
+//! CLUSTER/NUMBER-NONCE/index/INDEX-REVISION-TIME  writer.rs
 //! CLUSTER/NUMBER-NONCE/log/INDEX-FIRST-REVISION-TIME
 //! ```
 //!
 //! `INDEX` is that of the last entry whose effect the file has, with 20 digits, so that names sort
-//! by it. `FIRST` is the index of the first entry.
+//! by it. `FIRST` is the index of the first entry. Format 1 has only `full` and `log`, and one
+//! folder for all turns of a generation.
 
 use std::fmt;
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
+use object_store::ObjectMeta;
 
+pub(crate) const RETIRED: &str = "end";
+pub(crate) const INDEX: &str = "index";
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%S%.3fZ";
 
-/// An unbroken log of one cluster, with its full backups. Its files never mix with those of another
-/// generation, which may have other entries at the same indexes.
+/// A folder of a generation, which is an unbroken log of one cluster with its full backups. Each
+/// member that continues the log writes a folder with the same number and a new nonce.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Generation {
     /// The id of the cluster.
     pub cluster: u64,
     /// One more than the highest number when it began.
     pub number: u32,
-    /// Random, in case that two generations begin at the same time.
+    /// Random, so that no two writers share a folder.
     pub nonce: u32,
 }
 
 impl Generation {
+    /// The folder that a path begins with, and the rest.
+    pub(crate) fn split(path: &str) -> Option<(Generation, &str)> {
+        let (cluster, rest) = path.split_once('/')?;
+        let (folder, rest) = rest.split_once('/')?;
+        Some((Generation::parse(parse_cluster(cluster)?, folder)?, rest))
+    }
+
     pub(crate) fn parse(cluster: u64, folder: &str) -> Option<Generation> {
         let (number, nonce) = folder.split_once('-')?;
         Some(Generation {
@@ -65,6 +79,34 @@ pub struct Moment {
     pub revision: i64,
     /// By the clock of the member that has written the file, in whole milliseconds.
     pub time: Timestamp,
+}
+
+impl Moment {
+    pub(crate) const FIRST: Moment = Moment {
+        index: 0,
+        revision: 0,
+        time: Timestamp::UNIX_EPOCH,
+    };
+    pub(crate) const LAST: Moment = Moment {
+        index: u64::MAX,
+        revision: i64::MAX,
+        time: Timestamp::MAX,
+    };
+
+    pub(crate) fn name(self) -> String {
+        let time = self.time.strftime(TIME_FORMAT);
+        format!("{:020}-{}-{time}", self.index, self.revision)
+    }
+
+    pub(crate) fn parse(name: &str) -> Option<Moment> {
+        let (index, rest) = name.split_once('-')?;
+        let (revision, time) = rest.split_once('-')?;
+        Some(Moment {
+            index: index.parse().ok().filter(|index| *index < u64::MAX)?,
+            revision: revision.parse().ok()?,
+            time: parse_time(time)?,
+        })
+    }
 }
 
 impl fmt::Display for Moment {
@@ -134,6 +176,10 @@ impl File {
         }
     }
 
+    pub(crate) fn of(listed: &ObjectMeta) -> Option<File> {
+        File::parse(listed.location.as_ref(), listed.size)
+    }
+
     /// Returns `None` for a name that is not exactly one of ours.
     pub(crate) fn parse(name: &str, bytes: u64) -> Option<File> {
         let [cluster, generation, folder, fields] = name.split('/').collect::<Vec<_>>()[..] else {
@@ -148,17 +194,53 @@ impl File {
                 }
                 _ => return None,
             };
-        let time = DateTime::strptime(TIME_FORMAT, time).ok()?;
         let file = File {
             generation: Generation::parse(parse_cluster(cluster)?, generation)?,
             end: Moment {
                 index: index.parse().ok().filter(|index| *index < u64::MAX)?,
                 revision: revision.parse().ok()?,
-                time: Offset::UTC.to_timestamp(time).ok()?,
+                time: parse_time(time)?,
             },
             kind,
             bytes,
         };
         (file.follows() < file.end.index && file.name() == name).then_some(file)
     }
+}
+
+/// Anything of ours in the folder of a turn.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Object {
+    Begin,
+    Retired(u64),
+    Index(Moment),
+    File(File),
+}
+
+impl Object {
+    pub(crate) fn name(self, folder: Generation) -> String {
+        match self {
+            Object::Begin => format!("{folder}/begin"),
+            Object::Retired(index) => format!("{folder}/{RETIRED}/{index:020}"),
+            Object::Index(end) => format!("{folder}/{INDEX}/{}", end.name()),
+            Object::File(file) => file.name(),
+        }
+    }
+
+    pub(crate) fn of(listed: &ObjectMeta) -> Option<Object> {
+        let name = listed.location.as_ref();
+        let (folder, rest) = Generation::split(name)?;
+        let object = match rest.split_once('/') {
+            None => Object::Begin,
+            Some((RETIRED, index)) => Object::Retired(index.parse().ok()?),
+            Some((INDEX, end)) => Object::Index(Moment::parse(end)?),
+            Some(_) => return File::of(listed).map(Object::File),
+        };
+        (object.name(folder) == name).then_some(object)
+    }
+}
+
+fn parse_time(text: &str) -> Option<Timestamp> {
+    let time = DateTime::strptime(TIME_FORMAT, text).ok()?;
+    Offset::UTC.to_timestamp(time).ok()
 }

@@ -1,17 +1,16 @@
 //! Chooses the files that restore a moment.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
+use std::ops::RangeInclusive;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
-use crate::catalog::{BackupWindow, Catalog};
+use crate::archive::Archive;
+use crate::catalog::{self, BackupWindow};
+use crate::crossing;
+use crate::descent::{Descent, LineSelector};
 use crate::error::Error;
 use crate::names::{File, Generation, Moment};
-
-/// The clocks of members may differ by this much before a time counts as ambiguous.
-const SKEW_MAX: SignedDuration = SignedDuration::from_secs(2);
-/// Limit of the windows that an error lists.
-const WINDOWS_SHOWN: usize = 5;
 
 /// The moment to restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,6 +21,17 @@ pub enum Target {
     Revision(i64),
     /// Before the first entry that was applied after this time.
     Time(Timestamp),
+}
+
+impl Target {
+    /// Whether a log that ends with this moment has the target, if it begins early enough.
+    pub(crate) fn is_reached_at(self, moment: Moment) -> bool {
+        match self {
+            Target::Newest => false,
+            Target::Revision(revision) => revision <= moment.revision,
+            Target::Time(time) => time <= moment.time,
+        }
+    }
 }
 
 impl fmt::Display for Target {
@@ -50,148 +60,211 @@ pub struct RestorePlan {
     pub highest_earlier: Option<(Generation, Moment)>,
     /// The newest other generation that has the revision too, if the target is one.
     pub rival: Option<Generation>,
+    /// The last turn of the line.
+    #[doc(hidden)]
+    pub head: Generation,
+    /// If the target is a revision: the log files with entries between it and the next one.
+    #[doc(hidden)]
+    pub same_revision: Vec<File>,
 }
 
-impl Catalog {
-    /// Plans with the newest window that has the moment.
-    ///
-    /// # Errors
-    /// [`Error::Moment`], which says what can be restored instead.
-    pub fn plan(&self, target: Target) -> Result<RestorePlan, Error> {
-        let windows = self.windows();
-        let has_revision = |window: &BackupWindow| {
-            let revisions = window.first().revision..=window.last().revision;
-            matches!(target, Target::Revision(revision) if revisions.contains(&revision))
+impl Archive {
+    /// Chooses a line, and plans with as few lists as it can.
+    #[doc(hidden)]
+    pub fn plan(
+        &self,
+        cluster: u64,
+        selector: &LineSelector,
+        target: Target,
+    ) -> Result<RestorePlan, Error> {
+        let folders = self.generations(cluster)?;
+        let descent = self.survey(&folders, folders.len() > 1)?;
+        let head = self.choose(&descent, selector, target)?;
+        let first = self.plan_line(&descent, head, target);
+        let Err(Error::Moment(_)) = first else {
+            return first;
         };
-        let found = match target {
-            Target::Newest => Some(self.newest()?),
-            Target::Revision(_) => windows.iter().rposition(has_revision),
-            Target::Time(time) => {
-                windows
-                    .iter()
-                    .try_for_each(|window| refuse_ambiguous(window, time))?;
-                windows
-                    .iter()
-                    .rposition(|window| (window.first().time..=window.last().time).contains(&time))
-            }
-        };
-        let position = found.ok_or_else(|| self.outside(target))?;
-        let window = &windows[position];
-        // A full backup of the same revision may have later entries, such as a compaction.
-        let is_before = |file: &File| match target {
-            Target::Newest => true,
-            Target::Revision(revision) => file.end.revision < revision,
-            Target::Time(time) => file.end.time <= time,
-        };
-        let bases = window
-            .full
-            .iter()
-            .take_while(|file| is_before(file))
-            .count()
-            .max(1);
-        let logs = window
-            .logs
-            .iter()
-            .take_while(|file| is_before(file))
-            .count()
-            + 1;
-        let ends = windows[..position]
-            .iter()
-            .map(|window| (window.generation(), window.last()));
-        let rivals = windows.iter().filter(|other| has_revision(other));
-        let mut rivals = rivals.map(BackupWindow::generation);
-        Ok(RestorePlan {
-            rival: rivals.rfind(|other| other.number != window.generation().number),
+        // The list of a directory that is being written may have a file and lack the one before it.
+        // And the error is better with the end of the log.
+        let descent = self.descent(cluster)?;
+        self.plan_line(&descent, self.choose(&descent, selector, target)?, target)
+    }
+
+    /// Lists a line only from the nearest full backup to the moment.
+    #[doc(hidden)]
+    pub fn plan_line(
+        &self,
+        descent: &Descent,
+        head: Generation,
+        target: Target,
+    ) -> Result<RestorePlan, Error> {
+        self.plan_within(descent, head, target, descent.needed(head, target))
+    }
+
+    /// The same plan with all older full backups, whose log may take minutes to list.
+    #[doc(hidden)]
+    pub fn widen(&self, plan: &RestorePlan) -> Result<RestorePlan, Error> {
+        let descent = self.descent(plan.head.cluster)?;
+        let high = *descent.needed(plan.head, plan.target).end();
+        self.plan_within(&descent, plan.head, plan.target, 0..=high)
+    }
+
+    /// Plans the newest moment of the files that end by this entry.
+    #[doc(hidden)]
+    pub fn plan_until(
+        &self,
+        descent: &Descent,
+        head: Generation,
+        index: u64,
+    ) -> Result<RestorePlan, Error> {
+        let base = descent
+            .full_backups(head)
+            .into_iter()
+            .rfind(|it| it.end.index <= index);
+        let mut logs =
+            self.line_logs(descent, head, base.map_or(index, |it| it.end.index)..=index)?;
+        logs.retain(|file| file.end.index <= index);
+        let windows = catalog::windows(head, base.as_slice(), &logs);
+        let plan = descent.plan_among(head, Target::Newest, &windows)?;
+        plan.ok_or_else(|| descent.outside(Target::Newest, Some(head), &[]))
+    }
+
+    fn plan_within(
+        &self,
+        descent: &Descent,
+        head: Generation,
+        target: Target,
+        indexes: RangeInclusive<u64>,
+    ) -> Result<RestorePlan, Error> {
+        let mut full = descent.full_backups(head);
+        full.retain(|file| indexes.contains(&file.end.index));
+        descent.plan(
+            head,
             target,
-            bases: window.full[..bases].iter().rev().copied().collect(),
-            logs: window.logs.iter().take(logs).copied().collect(),
-            earlier: ends.clone().next_back(),
-            highest_earlier: ends.max_by_key(|(_, end)| end.revision),
+            &full,
+            &self.line_logs(descent, head, indexes)?,
+        )
+    }
+}
+
+impl Descent {
+    /// The entries among which a moment is, from the full backup before them on.
+    fn needed(&self, head: Generation, target: Target) -> RangeInclusive<u64> {
+        let outline = self.outline(&self.line(head));
+        let (before, after) = match target {
+            Target::Newest => (outline.len(), outline.len()),
+            Target::Revision(revision) => (
+                outline.partition_point(|it| it.revision < revision),
+                outline.partition_point(|it| it.revision <= revision),
+            ),
+            Target::Time(time) => crossing::bounds(&outline, time),
+        };
+        let reached = outline.get(before.saturating_sub(1));
+        let full = self.full_backups(head);
+        let base = full.iter().rfind(|file| Some(&file.end) <= reached);
+        let low = base.map_or(self.log_end(head).moment, |file| file.end);
+        low.index..=outline.get(after).map_or(u64::MAX, |it| it.index)
+    }
+
+    /// Plans with the newest window that has the moment, among these files of a line.
+    pub(crate) fn plan(
+        &self,
+        head: Generation,
+        target: Target,
+        full: &[File],
+        logs: &[File],
+    ) -> Result<RestorePlan, Error> {
+        let windows = catalog::windows(head, full, logs);
+        if target == Target::Newest {
+            self.check_end(head, windows.last(), logs)?;
+        }
+        let is_broken = windows.len() > 1
+            || logs.last().map(|it| it.end.index) > windows.first().map(|it| it.last().index);
+        let shown = if is_broken { &windows[..] } else { &[] };
+        let plan = self.plan_among(head, target, &windows)?;
+        plan.ok_or_else(|| self.outside(target, Some(head), shown))
+    }
+
+    fn plan_among(
+        &self,
+        head: Generation,
+        target: Target,
+        windows: &[BackupWindow],
+    ) -> Result<Option<RestorePlan>, Error> {
+        for (position, window) in windows.iter().enumerate().rev() {
+            let Some((bases, logs)) = window.files_before(target)? else {
+                continue;
+            };
+            let own = windows[..position].iter().rev().map(|it| (head, it.last()));
+            let ends: Vec<_> = own.chain(self.earlier_ends(head)).collect();
+            let (mut rival, mut same_revision) = (None, Vec::new());
+            if let Target::Revision(revision) = target {
+                let next = window
+                    .logs
+                    .partition_point(|it| it.end.revision <= revision);
+                same_revision.extend(window.logs.iter().take(next + 1).skip(logs));
+                rival = self.abandoned_with(head, revision);
+            }
+            return Ok(Some(RestorePlan {
+                target,
+                bases: window.full[..bases.max(1)].iter().rev().copied().collect(),
+                logs: window.logs.iter().take(logs + 1).copied().collect(),
+                earlier: ends.first().copied(),
+                highest_earlier: ends.into_iter().max_by_key(|(_, end)| end.revision),
+                rival,
+                head,
+                same_revision,
+            }));
+        }
+        Ok(None)
+    }
+
+    /// The last moments of the generations before a line, the nearest first.
+    pub(crate) fn earlier_ends(
+        &self,
+        head: Generation,
+    ) -> impl Iterator<Item = (Generation, Moment)> {
+        let earlier = self.past(head).into_iter().skip(1);
+        earlier.filter_map(|it| Some((it.head, self.outline(&it.line).pop()?)))
+    }
+
+    /// A generation in which the cluster had this revision too, before it was set back.
+    fn abandoned_with(&self, head: Generation, revision: i64) -> Option<Generation> {
+        let abandoned = self.past(head).into_iter().filter(|it| it.is_abandoned);
+        abandoned.map(|it| it.head).find(|other| {
+            let span = self.span(*other);
+            span.is_some_and(|(first, last)| (first.revision..=last.revision).contains(&revision))
         })
     }
-
-    /// The position of the window with the newest entry.
-    fn newest(&self) -> Result<usize, Error> {
-        let (Some(window), Some(last)) = (self.windows().last(), self.last_file()) else {
-            return Err(self.outside(Target::Newest));
-        };
-        let (good, number) = (window.last(), window.generation().number);
-        let advice = format!(
-            "the last good moment is {good}: restore it with --generation {number} --to-revision {}",
-            good.revision
-        );
-        if last.generation != window.generation() {
-            let newer = last.generation.number;
-            return Err(Error::Moment(format!(
-                "generation {newer} reaches {}, but its full backup is missing or not complete yet; {advice}",
-                last.end
-            )));
-        }
-        let later = self
-            .files
-            .iter()
-            .filter(|file| file.generation == last.generation && file.end.index > good.index);
-        if let Some(resumed) = later.map(File::follows).min() {
-            let missing = good.index + 1;
-            return Err(Error::Moment(format!(
-                "the backup reaches {}, but the file with the entries {missing} to {resumed} is missing in {}/log; {advice}",
-                last.end, last.generation
-            )));
-        }
-        let went_on = |other: &&BackupWindow| {
-            other.generation() != last.generation && is_well_after(other.last().time, good.time)
-        };
-        match self.windows().iter().find(went_on) {
-            None => Ok(self.windows().len() - 1),
-            Some(other) => Err(Error::Moment(format!(
-                "generation {number} ends with {good}, but the older generation {} ends later, with {}: \
-                 two clusters have written, or a clock was wrong. Choose one with --generation",
-                other.generation().number,
-                other.last()
-            ))),
-        }
-    }
-
-    fn outside(&self, target: Target) -> Error {
-        if self.windows().is_empty() {
-            return Error::Moment("nothing can be restored: there is no full backup".to_owned());
-        }
-        let mut text = format!("{target} is outside of what can be restored:");
-        for window in self.windows().iter().rev().take(WINDOWS_SHOWN) {
-            let (number, first, last) = (window.generation().number, window.first(), window.last());
-            let _infallible = write!(text, "\n  generation {number}: from {first} to {last}");
-        }
-        if let (Target::Time(time), Some(newest)) = (target, self.windows().last())
-            && self
-                .windows()
-                .iter()
-                .all(|window| window.last().time < time)
-        {
-            let _infallible = write!(
-                text,
-                "\nif that time has passed, the cluster was idle or could not write its backup: for its last write, use --to-revision {}",
-                newest.last().revision
-            );
-        }
-        Error::Moment(text)
-    }
 }
 
-/// Refuses a time that the log passes more than once.
-fn refuse_ambiguous(window: &BackupWindow, time: Timestamp) -> Result<(), Error> {
-    let logs = window.logs.iter().map(|file| file.end);
-    let mut later = logs.skip_while(|end| end.time <= time);
-    let Some(first) = later.next() else {
-        return Ok(());
-    };
-    match later.find(|end| is_well_after(time, end.time)) {
-        None => Ok(()),
-        Some(second) => Err(Error::Moment(format!(
-            "the clock of a member was wrong, so the time {time:.3} is ambiguous: {second} follows {first}. Use --to-revision"
-        ))),
+impl BackupWindow {
+    /// How many full backups and log files end before a moment; `None` if it is outside.
+    fn files_before(&self, target: Target) -> Result<Option<(usize, usize)>, Error> {
+        match target {
+            Target::Newest => Ok(Some((self.full.len(), self.logs.len()))),
+            Target::Revision(revision) => {
+                // A full backup of the same revision may have later entries, such as a compaction.
+                let count = |files: &[File]| files.partition_point(|it| it.end.revision < revision);
+                let is_inside = (self.first().revision..=self.last().revision).contains(&revision);
+                Ok(is_inside.then(|| (count(&self.full), count(&self.logs))))
+            }
+            Target::Time(time) => {
+                let mut moments = vec![self.first()];
+                moments.extend(self.logs.iter().map(|file| file.end).chain([self.last()]));
+                Ok(crossing::locate(&moments, time)?.map(|count| {
+                    let reached = moments[count - 1];
+                    let next = moments.get(count).unwrap_or(&reached);
+                    let is_before = |File { end, .. }: &File| {
+                        end.index <= reached.index
+                            || end.index < next.index && (reached.time..=time).contains(&end.time)
+                    };
+                    (
+                        self.full.iter().take_while(|it| is_before(it)).count(),
+                        count - 1,
+                    )
+                }))
+            }
+        }
     }
-}
-
-fn is_well_after(one: Timestamp, other: Timestamp) -> bool {
-    one.duration_since(other) > SKEW_MAX
 }

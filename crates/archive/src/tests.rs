@@ -1,10 +1,16 @@
 //! Tests of whole archives, and of catalogs that are made of names alone.
 
+mod lines;
+mod requests;
+
 use std::path::Path;
 use std::time::Duration;
 
 use jiff::Timestamp;
 
+use crate::descent::Descent;
+use crate::names::Object;
+use crate::turn::Turn;
 use crate::*;
 
 const GENERATION: Generation = Generation {
@@ -45,6 +51,17 @@ fn log(first: u64, last: u64) -> File {
     file(1, FileKind::Log { first }, last)
 }
 
+fn catalog_of(files: Vec<File>) -> Catalog {
+    let folders = files.chunk_by(|a, b| a.generation == b.generation);
+    let turn = |files: &[File]| {
+        Turn::new(
+            files[0].generation,
+            files.iter().copied().map(Object::File).collect(),
+        )
+    };
+    Catalog::new(Descent::new(folders.map(turn).collect()), None)
+}
+
 fn spans(catalog: &Catalog) -> Vec<(u64, u64)> {
     catalog
         .windows()
@@ -54,7 +71,7 @@ fn spans(catalog: &Catalog) -> Vec<(u64, u64)> {
 }
 
 fn refusal(files: Vec<File>, target: Target) -> String {
-    Catalog::new(files).plan(target).unwrap_err().to_string()
+    catalog_of(files).plan(target).unwrap_err().to_string()
 }
 
 #[test]
@@ -86,7 +103,7 @@ fn overlapping_files_make_one_window_and_a_hole_makes_two() {
         full(17),
         log(21, 22),
     ];
-    let catalog = Catalog::new(files);
+    let catalog = catalog_of(files);
     assert_eq!(spans(&catalog), [(5, 12), (17, 22)]);
     let plan = catalog.plan(Target::Revision(11)).unwrap();
     assert_eq!(
@@ -134,13 +151,9 @@ fn the_newest_moment_is_never_silently_an_older_one() {
         "{begun}"
     );
     let both = vec![full(5), log(5, 30), file(2, FileKind::Full, 9)];
-    assert!(refusal(both.clone(), Target::Newest).contains("Choose one with --generation"));
+    assert!(refusal(both.clone(), Target::Newest).contains("choose one"));
     assert_eq!(
-        Catalog::new(both)
-            .only(2)
-            .plan(Target::Newest)
-            .unwrap()
-            .bases[0]
+        catalog_of(both).only(2).plan(Target::Newest).unwrap().bases[0]
             .end
             .index,
         9
@@ -148,20 +161,36 @@ fn the_newest_moment_is_never_silently_an_older_one() {
 }
 
 #[test]
-fn a_time_that_a_wrong_clock_has_passed_twice_is_refused() {
-    let mut ahead = log(11, 20);
-    ahead.end.time = second(5000);
-    let files = vec![full(1), log(1, 10), ahead, log(21, 30), log(31, 40)];
-    assert!(
-        refusal(files.clone(), Target::Time(second(35))).contains("clock of a member was wrong")
-    );
-    let catalog = Catalog::new(files);
-    for target in [
-        Target::Time(second(5)),
-        Target::Revision(35),
-        Target::Newest,
-    ] {
-        catalog.plan(target).unwrap();
+fn a_wrong_clock_spoils_only_its_own_time() {
+    // Each case has the times of a full backup and four log files, a target, and the files it needs.
+    let cases = [
+        ([1000, 1010, 5000, 1030, 1040], 1035, Some(4)),
+        ([1000, 1010, 5000, 1030, 1040], 1005, Some(1)),
+        ([1000, 1010, 5000, 1030, 1040], 1040, Some(4)),
+        ([1000, 1010, 5000, 1030, 1040], 2000, None),
+        ([1000, 1010, 7, 1030, 1040], 1005, Some(1)),
+        ([1000, 1010, 7, 1030, 1040], 1035, Some(4)),
+        ([1000, 1010, 7, 1030, 1040], 1020, None),
+        ([1000, 1010, 7, 1030, 1040], 500, None),
+        ([5000, 1010, 1020, 1030, 1040], 1015, Some(2)),
+        ([1000, 1010, 1020, 1030, 7], 1015, Some(2)),
+        ([1000, 1010, 1020, 1011, 1021], 1015, None),
+    ];
+    for (times, target, logs) in cases {
+        let mut files = vec![full(1), log(1, 10), log(11, 20), log(21, 30), log(31, 40)];
+        for (file, time) in files.iter_mut().zip(times) {
+            file.end.time = second(time);
+        }
+        let plan = catalog_of(files).plan(Target::Time(second(target)));
+        assert_eq!(
+            plan.as_ref().ok().map(|it| it.logs.len()),
+            logs,
+            "{times:?} {target}"
+        );
+        assert!(
+            plan.err()
+                .is_none_or(|it| it.to_string().contains("clock of a member was wrong"))
+        );
     }
 }
 
@@ -187,7 +216,15 @@ fn after_removal(files: &[File], full_backups: usize, age: u64) -> Catalog {
         .remove_expired(GENERATION.cluster, retention)
         .unwrap();
     let catalog = archive.catalog(GENERATION.cluster).unwrap();
-    assert!(foreign.exists() && removed as usize + catalog.files.len() == files.len());
+    let left = |dir: &Path| {
+        let bucket = dir.join("bucket");
+        files
+            .iter()
+            .filter(move |it| bucket.join(it.name()).exists())
+    };
+    let first = catalog.windows()[0].first().index;
+    assert!(left(dir.path()).all(|file| file.end.index >= first));
+    assert!(foreign.exists() && removed as usize + left(dir.path()).count() == files.len());
     catalog
 }
 
@@ -207,15 +244,19 @@ fn every_kept_moment_can_still_be_restored() {
     ];
     for (full_backups, age, first) in cases {
         let kept = after_removal(&files, full_backups, age);
-        assert!(kept.files.iter().all(|file| file.end.index >= first));
         assert_eq!(spans(&kept), [(first, 100)], "{full_backups} {age}");
     }
-    let begun = file(3, FileKind::Log { first: 1 }, 1);
-    let restored = [full(3), log(1, 9), file(2, FileKind::Full, 4), begun];
-    assert_eq!(spans(&after_removal(&restored, 2, 0)), [(3, 9), (4, 4)]);
-    assert_eq!(spans(&after_removal(&restored, 1, 0)), [(3, 9), (4, 4)]);
-    let grown = [&restored[..], &[file(2, FileKind::Full, 6)]].concat();
-    assert_eq!(after_removal(&grown, 1, 0).files.len(), 2);
+    let gap = [full(3), log(1, 9), file(2, FileKind::Full, 14)];
+    assert_eq!(spans(&after_removal(&gap, 1, 0)), [(3, 9), (14, 14)]);
+    let grown = [&gap[..], &[file(2, FileKind::Full, 16)]].concat();
+    assert_eq!(spans(&after_removal(&grown, 1, 0)), [(16, 16)]);
+    let emptied = [
+        full(3),
+        log(1, 9),
+        file(2, FileKind::Full, 4),
+        file(2, FileKind::Full, 16),
+    ];
+    assert_eq!(spans(&after_removal(&emptied, 1, 0))[0], (3, 9));
 }
 
 fn archive(dir: &Path, keys: &[&str]) -> Archive {
