@@ -12,6 +12,8 @@ mod check;
 mod encryption;
 mod full;
 mod job;
+mod kinship;
+mod own_line;
 mod pause;
 mod records;
 mod report;
@@ -34,6 +36,7 @@ use tokio::sync::oneshot;
 use report::Report;
 pub use requests::FullRequests;
 use shipper::Shipper;
+pub use succession::MemberStart;
 
 /// How long a member that stops waits for the bucket.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(3);
@@ -76,7 +79,7 @@ struct Shared {
 
 impl Shared {
     fn is_directory(&self) -> bool {
-        self.settings.url.starts_with("file:")
+        self.archive.is_directory()
     }
 }
 
@@ -98,7 +101,13 @@ impl Shipping {
         log: Arc<AppliedLog>,
         destination: BackupDestination,
     ) -> io::Result<Shipping> {
-        Shipping::start_with(engine, log, destination, FullRequests::default())
+        Shipping::start_with(
+            engine,
+            log,
+            destination,
+            FullRequests::default(),
+            MemberStart::default(),
+        )
     }
 
     /// As [`Shipping::start`], and answers the requests of clients.
@@ -108,6 +117,7 @@ impl Shipping {
         log: Arc<AppliedLog>,
         destination: BackupDestination,
         requests: FullRequests,
+        start: MemberStart,
     ) -> io::Result<Shipping> {
         let BackupDestination { archive, settings } = destination;
         let max_lag = settings.max_lag.as_secs_f64();
@@ -122,7 +132,7 @@ impl Shipping {
             requests,
         });
         let ((stop, stopping), (running, ended)) = (mpsc::channel(), oneshot::channel());
-        let shipper = Shipper::new(shared.clone());
+        let shipper = Shipper::new(shared.clone(), start);
         let thread = std::thread::Builder::new().name("backup-log".to_owned());
         thread.spawn(move || {
             shipper.run(&stopping);

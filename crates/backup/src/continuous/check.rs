@@ -10,6 +10,7 @@ use ferrod_archive::{Archive, Error, File};
 
 use super::Shared;
 use super::chain::Chain;
+use super::own_line::OwnLine;
 use super::succession::Progress;
 
 /// So many log files are listed for each `--backup-check-interval`, in ten requests.
@@ -44,6 +45,7 @@ impl From<Error> for Finding {
 pub(super) struct Checked {
     /// In order. Empty before the first check.
     pub(super) full: Vec<File>,
+    pub(super) line: OwnLine,
     /// Log files that need not be read again to know their key.
     opened: BTreeSet<File>,
     /// The last entry that had been shipped when the log was listed.
@@ -66,33 +68,43 @@ pub(super) struct Check<'a> {
 impl Check<'_> {
     /// A defect must show twice, because a former leader may be removing old files.
     pub(super) fn run(&self) -> Result<Checked, Finding> {
-        match self.once() {
-            Err(Finding::Defect(_)) => self.once(),
+        match self.once(&self.before.line) {
+            Err(Finding::Defect(_)) => self.once(&OwnLine::default()),
             other => other,
         }
     }
 
-    fn once(&self) -> Result<Checked, Finding> {
+    fn once(&self, known: &OwnLine) -> Result<Checked, Finding> {
         let (before, clock) = (&self.before, &self.shared.engine.clock);
-        let full = self.full_backups()?;
+        let line = known.refreshed(self.shared, self.progress.generation)?;
+        let full = self.full_backups(&line)?;
         let base = full[0].end.index;
         let is_long = self.progress.shipped.saturating_sub(base) > FIRST_ENTRIES_MAX;
         if clock.now() < before.log_at || before.full.is_empty() && is_long {
             return Ok(Checked {
                 full,
+                line,
                 ..before.clone()
             });
         }
-        let chain = self.log_after(base)?;
+        let chain = self.log_after(&line, base)?;
         let (sample, cursor) = chain.sample();
         let opened: BTreeSet<File> = chain.shortest().collect();
         let unknown = opened.difference(&before.opened);
         for file in unknown.filter(|file| !sample.contains(file)).chain(&sample) {
             self.shared.archive.fetch_log(*file).records()?;
         }
-        let pause = (self.shared.settings.check_interval / FILES_PER_INTERVAL) * chain.files();
+        // Each further turn takes a request, as a page of files does.
+        let further = if self.shared.is_directory() {
+            0
+        } else {
+            line.turns.len() as u32 - 1
+        };
+        let files = chain.files().saturating_add(further.saturating_mul(1000));
+        let pause = (self.shared.settings.check_interval / FILES_PER_INTERVAL) * files;
         Ok(Checked {
             full,
+            line,
             opened,
             shipped: self.progress.shipped,
             cursor,
@@ -100,13 +112,17 @@ impl Check<'_> {
         })
     }
 
-    /// Lists the full backups, and opens them. Returns at least one.
-    fn full_backups(&self) -> Result<Vec<File>, Finding> {
+    /// Opens the full backups. Returns at least one.
+    fn full_backups(&self, line: &OwnLine) -> Result<Vec<File>, Finding> {
         let archive = &self.shared.archive;
         let (_, base) = self.progress.full.expect("only a window is checked");
-        let listed = archive.full_backups(self.progress.generation)?;
+        let listed = line.full.clone();
         let Some(&newest) = listed.last().filter(|file| file.end >= base.end) else {
             return Err(match archive.has(base)? {
+                true if line.has_lost(base.generation) => Finding::Defect(format!(
+                    "a folder between the file {} and the last log is missing or damaged",
+                    base.name()
+                )),
                 true => Finding::Unlisted(base),
                 false => Finding::Defect(missing(base)),
             });
@@ -132,11 +148,11 @@ impl Check<'_> {
     }
 
     /// Lists the log, which must reach from this entry to the last one that was shipped.
-    fn log_after(&self, base: u64) -> Result<Chain, Finding> {
+    fn log_after(&self, line: &OwnLine, base: u64) -> Result<Chain, Finding> {
         let (archive, shipped) = (&self.shared.archive, self.progress.shipped);
         let mut chain = Chain::new(base, self.before.cursor);
-        for file in archive.logs_from(self.progress.generation, base)? {
-            chain.add(file);
+        for &(folder, until) in &line.turns {
+            chain = archive.fold_logs(folder, base..=until, chain, Chain::add)?;
         }
         if chain.reach() >= shipped {
             return Ok(chain);

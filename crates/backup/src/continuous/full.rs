@@ -60,14 +60,12 @@ pub(super) fn write(shared: &Shared, generation: Generation) -> Result<File, Fai
 /// Removes what has expired. Returns whether there was something.
 pub(super) fn tidy(shared: &Shared, generation: Generation) -> Result<bool, Failure> {
     let archive = &shared.archive;
-    if !archive
-        .newest_generations(generation.cluster)?
-        .contains(&generation)
-    {
-        return Ok(false);
-    }
     if let Some(retention) = retention(&shared.settings)
-        && let files @ 1.. = archive.remove_expired(generation.cluster, retention)?
+        && let files @ 1.. = archive.remove_ancestors(
+            &archive.descent(generation.cluster)?,
+            generation,
+            retention,
+        )?
     {
         tracing::info!(
             url = shared.settings.url,
@@ -80,7 +78,7 @@ pub(super) fn tidy(shared: &Shared, generation: Generation) -> Result<bool, Fail
 }
 
 /// Each kind of limit implies the other, for full backups that come at their interval.
-fn retention(settings: &ContinuousBackup) -> Option<Retention> {
+pub(super) fn retention(settings: &ContinuousBackup) -> Option<Retention> {
     let interval = settings.interval.max(Duration::from_secs(1));
     match settings.keep {
         BackupRetention::All => None,

@@ -5,13 +5,14 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use ferrod_archive::Error;
+use ferrod_archive::internal::Began;
 
 use super::agenda::Health;
 use super::encryption::KeyGuard;
 use super::pause::{PAUSE_MIN, Pause};
 use super::records::record;
 use super::report::{Failure, Step};
-use super::succession::{self, Progress, Reason, Succession};
+use super::succession::{MemberStart, Progress, Succession, Successor};
 use super::turn::{self, Turn};
 use super::upkeep::Upkeep;
 use super::{Shared, check};
@@ -38,12 +39,14 @@ pub(super) struct Shipper {
     retry_at: Option<Duration>,
     generation_pause: Pause,
     key_guard: KeyGuard,
+    successor: Successor,
     upkeep: Upkeep,
 }
 
 impl Shipper {
-    pub(super) fn new(shared: Arc<Shared>) -> Shipper {
+    pub(super) fn new(shared: Arc<Shared>, start: MemberStart) -> Shipper {
         Shipper {
+            successor: Successor::new(&shared, start),
             upkeep: Upkeep::new(shared.clone()),
             shared,
             turn: None,
@@ -78,7 +81,7 @@ impl Shipper {
         if self.turn.is_none() || !is_last && self.retry_at.is_some_and(|at| self.now() < at) {
             return;
         }
-        match self.ship(is_last) {
+        match self.ship(is_last).and_then(|()| self.successor.flush()) {
             Ok(()) => {
                 if self.retry_at.take().is_some() {
                     self.shared.report.outcome(Step::Log, None);
@@ -152,7 +155,7 @@ impl Shipper {
             self.look_for_base(progress)?;
             let began = self.now();
             let records: Vec<_> = entries.into_iter().map(record).collect();
-            let file = shared.archive.write_log(progress.generation, &records)?;
+            let file = self.successor.write_log(&shared, &records)?;
             if file.end.index >= applied {
                 self.file_at = began + shared.settings.max_lag.saturating_sub(UPLOAD_TIME);
             }
@@ -194,7 +197,7 @@ impl Shipper {
     /// Leaves a damaged generation. A new one needs none of its files, and no restore of the new
     /// window can meet them.
     fn repair(&mut self, damaged: &Progress) -> Result<(), Error> {
-        let succession = succession::begin_after(&self.shared, damaged)?;
+        let succession = self.successor.begin_after(&self.shared, damaged)?;
         if !matches!(succession, Succession::Unknown) {
             self.upkeep.on_repair();
         }
@@ -208,7 +211,7 @@ impl Shipper {
             return Ok(());
         }
         self.key_guard.check(&self.shared)?;
-        let succession = succession::find(&self.shared)?;
+        let succession = self.successor.find(&self.shared)?;
         self.follow_succession(succession);
         Ok(())
     }
@@ -223,11 +226,12 @@ impl Shipper {
                 tracing::info!(url, generation, index, "continuing the backup");
                 self.advance(progress);
             }
-            Succession::Begins(progress, reason) => {
-                match &reason {
-                    Reason::Gap => self.note_gap(),
-                    Reason::Unreadable(error) => self.shared.report.defect(&error.to_string()),
-                    _ => {}
+            Succession::Begins(progress, reason, defect) => {
+                if reason.how == Began::Gap {
+                    self.note_gap();
+                }
+                if let Some(error) = defect {
+                    self.shared.report.defect(&error.to_string());
                 }
                 let generation = progress.generation.number;
                 tracing::info!(url, generation, %reason, "beginning a new generation of the backup");
@@ -252,6 +256,9 @@ impl Shipper {
         let Some(progress) = self.upkeep.follow(self.progress) else {
             return;
         };
+        if self.upkeep.must_object() {
+            return self.seek_again();
+        }
         if progress.full.is_some() && self.progress.is_some_and(|before| before.full.is_none()) {
             let max = GENERATION_PAUSE_MAX.min(self.shared.settings.interval);
             self.generation_pause.begin(self.now(), max);

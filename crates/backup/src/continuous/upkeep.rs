@@ -70,6 +70,11 @@ impl Upkeep {
         self.agenda.health()
     }
 
+    /// Whether another cluster has appeared, which readers may take for the successor of this one.
+    pub(super) fn must_object(&self) -> bool {
+        self.checked.line.review.must_object
+    }
+
     /// Forgets the window, because the turn or the generation is over.
     pub(super) fn reset(&mut self) {
         self.abandon_task();
@@ -255,6 +260,7 @@ impl Upkeep {
         {
             self.shared.report.defect(&check::missing(*lost));
         }
+        self.shared.report.other_lines(&checked.line.review.others);
         self.checked = checked;
         self.shared.report.checked(began);
         self.on_done(Task::Check);

@@ -29,9 +29,12 @@ use crate::error::Error;
 use crate::http_api::HttpState;
 use crate::serve::Runtimes;
 use comparison::PendingDecision;
+use ferrod_backup::internal::MemberStart;
 use ferrod_backup::{BackupDestination, Shipping};
+use ferrod_datadir::internal::RestoredFrom;
 use ferrod_grpc::internal::LongReads;
 use ferrod_grpc::internal::Worker;
+use ferrod_peer::Origin;
 
 /// A member whose log runs.
 pub(super) struct RunningMember<'m> {
@@ -175,7 +178,12 @@ impl<'m> RunningMember<'m> {
         // Only now is the state of this member known to be right.
         if let Some((destination, log)) = destination.zip(self.opened.applied_log.clone()) {
             let requests = self.opened.services.full_requests.clone();
-            let shipping = Shipping::start_with(engine.clone(), log, destination, requests);
+            let start = MemberStart {
+                is_forced: self.config.cluster.force_new,
+                is_restored: matches!(self.opened.newcomer().origin(), Origin::Restored(_)),
+                restored_from: RestoredFrom::read(&self.config.member_dir()).map(|it| it.position),
+            };
+            let shipping = Shipping::start_with(engine.clone(), log, destination, requests, start);
             let shipping = shipping.map_err(|source| Error::system("start a thread", source))?;
             self.upkeep.spawn(shipping.keep_metrics().boxed());
             self.shipping = Some(shipping);
