@@ -10,9 +10,14 @@
 use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
 
-use ferrod_archive::{Archive, BucketAccess, LogRecord};
+use ferrod_archive::internal::{TurnOrigin, TurnWriter};
+use ferrod_archive::{Archive, BucketAccess, LogRecord, Target};
 use ferrod_ctl::{Environment, Terminal};
+use ferrod_mvcc::backend::Memory;
+use ferrod_replay::{ClusterBackup, Replay};
 
 const CLUSTER: u64 = 0xcdf8_1819_4e3a_8c32;
 
@@ -45,8 +50,13 @@ impl Backup {
     }
 
     fn unpack(name: &'static str) -> Backup {
-        let fixture = Path::new(env!("CARGO_MANIFEST_DIR"))
-            .join("../../tests/released/continuous-backup-1.tar.gz");
+        Backup::of_format(1, name)
+    }
+
+    fn of_format(format: u8, name: &'static str) -> Backup {
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!(
+            "../../tests/released/continuous-backup-{format}.tar.gz"
+        ));
         let folder = tempfile::tempdir().unwrap();
         let packed = flate2::read::GzDecoder::new(fs::File::open(fixture).unwrap());
         tar::Archive::new(packed).unpack(&folder).unwrap();
@@ -113,13 +123,14 @@ impl Backup {
     /// The newest moment is refused, and the one that the error names is restored.
     #[track_caller]
     fn ends_at(&self, revision: i64, cause: &str) {
-        let advice = format!("--generation 1 --to-revision {revision}\n");
+        let refusal = self.run("verify", &[]).unwrap_err();
+        let (_, advice) = refusal.split_once("restore it with ").unwrap();
         self.refuses(
             &[],
             &[
                 cause,
                 &format!("last good moment is revision {revision} at 2026"),
-                &advice,
+                "--generation 1 --to-time 2026",
             ],
         );
         let flags: Vec<&str> = advice.split_whitespace().collect();
@@ -175,7 +186,7 @@ fn a_time_restores_what_was_applied_until_then() {
     backup.refuses(&["--to-time=2026-12-28T04:40:05Z"], &["outside", window]);
     backup.refuses(
         &["--to-time=2026-12-28T04:40:24Z"],
-        &["outside", window, "use --to-revision 11"],
+        &["outside", window, "use --to-time 2026-12-28T04:40:23.704Z"],
     );
     backup.refuses(&["--to-revision=12"], &["outside", window]);
     backup.refuses(&["--to-revision=-1"], &["outside", window]);
@@ -275,16 +286,16 @@ fn a_replay_must_lead_to_the_state_that_the_cluster_had() {
 }
 
 #[test]
-fn a_wrong_clock_stops_only_a_restore_by_time() {
-    let backup = Backup::unpack("plain");
-    rewrite(&backup, |record| {
-        record.time = "2026-01-01T00:00:00Z".parse().unwrap()
-    });
-    backup.refuses(
-        &["--to-time=2026-12-28T04:40:14Z"],
-        &["clock of a member was wrong", "--to-revision"],
-    );
-    assert_has(&backup.run("verify", &[]).unwrap(), &["revision 11"]);
+fn a_wrong_clock_stops_only_a_restore_to_its_own_time() {
+    for wrong in ["2026-01-01T00:00:00Z", "2036-01-01T00:00:00Z"] {
+        let backup = Backup::unpack("plain");
+        rewrite(&backup, |record| record.time = wrong.parse().unwrap());
+        for (time, revision) in [("14", "revision 6"), ("23.704", "revision 11")] {
+            let flag = format!("--to-time=2026-12-28T04:40:{time}Z");
+            assert_has(&backup.run("verify", &[&flag]).unwrap(), &[revision]);
+        }
+        backup.refuses(&["--to-time", wrong], &[]);
+    }
 }
 
 #[test]
@@ -306,7 +317,7 @@ fn a_wrong_key_is_named_and_not_shown() {
 }
 
 #[test]
-fn a_cluster_that_has_begun_again_without_its_data_gets_a_warning() {
+fn a_cluster_that_has_begun_again_without_its_data_is_not_chosen() {
     let backup = Backup::unpack("plain");
     let archive = Archive::open(&BucketAccess::new(backup.url())).unwrap();
     let mut generation = archive.generations(CLUSTER).unwrap()[0];
@@ -318,20 +329,55 @@ fn a_cluster_that_has_begun_again_without_its_data_gets_a_warning() {
         writer.write(&buffer[..length]).unwrap();
     }
     writer.finish().unwrap();
+    for flags in [&[][..], &["--to-revision=1"], &["--to-revision=2"]] {
+        backup.refuses(
+            flags,
+            &["choose one", "--generation 1: ", "--generation 2: "],
+        );
+    }
+    for flag in ["--generation=1", "--to-time=2026-12-28T04:40:23.704Z"] {
+        assert_has(
+            &backup.run("verify", &[flag]).unwrap(),
+            &["generation 1: 5 keys"],
+        );
+    }
+    assert_has(
+        &backup.run("retire", &[]).unwrap_err(),
+        &["--generation or --branch"],
+    );
+    backup.run("retire", &["--generation=2"]).unwrap();
     assert_has(
         &backup.run("verify", &[]).unwrap(),
-        &["generation 1 reaches revision 11", "generation 2: 0 keys"],
-    );
-    assert_has(
-        &backup.run("verify", &["--generation=1"]).unwrap(),
         &["generation 1: 5 keys"],
     );
     assert_has(
-        &backup.run("verify", &["--to-revision=1"]).unwrap(),
-        &["generation 1 has revision 1 too", "generation 2: 0 keys"],
+        &backup.run("retire", &["--generation=1"]).unwrap_err(),
+        &["the only line"],
     );
-    let only_in_one = backup.run("verify", &["--to-revision=2"]).unwrap();
-    assert!(!only_in_one.contains("Warning"), "{only_in_one}");
+}
+
+#[test]
+fn a_standby_keeps_its_last_good_state_at_a_wrong_entry() {
+    let backup = Backup::unpack("plain");
+    rewrite(&backup, |record| record.after.as_mut().unwrap().hash ^= 1);
+    let archive = Archive::open(&BucketAccess::new(backup.url())).unwrap();
+    let source = ClusterBackup::new(archive, CLUSTER, None);
+    let mut replay = Replay::to(
+        source,
+        Target::Revision(7),
+        Arc::new(Memory::new()),
+        &mut |_, _| {},
+    )
+    .unwrap();
+    for is_thorough in [false, false, true] {
+        let behind;
+        (replay, behind) = replay.catch_up(is_thorough).unwrap();
+        assert_has(
+            &behind.unwrap().to_string(),
+            &["but the cluster has recorded"],
+        );
+        assert_eq!(replay.views().unwrap().load().revision(), 9);
+    }
 }
 
 #[test]
@@ -399,4 +445,98 @@ fn the_note_of_a_refused_start_stays_until_a_restore_succeeds() {
     assert!(member.join("other-cluster").exists());
     backup.run("restore", &[&dir]).unwrap();
     assert!(!member.join("other-cluster").exists());
+}
+
+/// A member restarts after revision 2, and a copy of it forks after 3. The original reaches 5, and is
+/// restored to 4. That cluster reaches 6, and then turns authentication on.
+#[test]
+fn format_2_has_its_descent_and_restores_each_branch() {
+    let backup = Backup::of_format(2, "encrypted");
+    assert_has(
+        &ferroctl(&["backup", "list", &backup.url()]).unwrap(),
+        &[
+            "branch 79914b3e, retired, began without a parent, forked after revision 3",
+            "branch 56d00079, current, began with a restore from revision 4 of generation 1",
+        ],
+    );
+    backup.refuses(
+        &[],
+        &["--branch 453bdbf2", "3 keys", "--generation 2", "5 keys"],
+    );
+    backup.refuses(
+        &["--generation=1"],
+        &["--branch 453bdbf2", "--branch 79914b3e"],
+    );
+    backup.refuses(&["--branch=7"], &["no branch 00000007"]);
+    backup.refuses(&["--branch=main"], &["hexadecimal"]);
+    for (flag, found) in [
+        ("--to-revision=3", "generation 1: 2 keys"),
+        ("--branch=453bdbf2", "generation 1: 3 keys"),
+        ("--branch=79914b3e", "generation 1: 4 keys"),
+        ("--generation=2", "generation 2: 5 keys"),
+    ] {
+        assert_has(&backup.run("verify", &[flag]).unwrap(), &[found]);
+    }
+    backup.run("retire", &["--branch=453bdbf2"]).unwrap();
+    assert_has(
+        &backup.run("verify", &["--to-revision=5"]).unwrap(),
+        &["generation 1 has revision 5 too", "generation 2: 4 keys"],
+    );
+}
+
+#[test]
+fn a_revision_warns_of_the_changes_of_users_that_it_leaves_out() {
+    let backup = Backup::of_format(2, "encrypted");
+    let verify = |flags: &str| {
+        backup.run(
+            "verify",
+            &flags
+                .split(' ')
+                .chain(["--generation=2"])
+                .collect::<Vec<_>>(),
+        )
+    };
+    let advice = "--to-time 2026-12-29T01:10:04.217Z";
+    assert_has(
+        &verify("--to-revision 6").unwrap(),
+        &["leaves out changes of users", "and 2 entries", advice],
+    );
+    assert_has(
+        &verify("--to-time 2027-01-01T00:00:00Z").unwrap_err(),
+        &[advice],
+    );
+    assert_has(&verify(advice).unwrap(), &["and 4 entries"]);
+    assert!(!verify("--to-revision 5").unwrap().contains("users"));
+}
+
+#[test]
+fn a_file_that_follows_another_state_is_not_applied() {
+    let backup = Backup::unpack("plain");
+    let archive = Archive::open(&BucketAccess::new(backup.url())).unwrap();
+    let descent = archive.descent(CLUSTER).unwrap();
+    let mut folder = descent.folders()[0];
+    let mut record = archive
+        .fetch_log(descent.last_log(folder).unwrap())
+        .records()
+        .unwrap()
+        .pop()
+        .unwrap();
+    let origin = TurnOrigin {
+        writer: 1,
+        time: record.time,
+        beginning: descent.beginning(folder),
+        follows: Some(descent.log_end(folder)),
+        absorbs: Vec::new(),
+        rivals: Vec::new(),
+        interval: Duration::ZERO,
+        age: Duration::ZERO,
+    };
+    folder.nonce ^= 1;
+    record.index += 1;
+    record.time += Duration::from_secs(1);
+    record.after.as_mut().unwrap().hash ^= 1;
+    TurnWriter::new(archive, folder, origin, record.after, Vec::new())
+        .write_log(&[record], 5)
+        .unwrap();
+    backup.ends_at(11, "continues another history");
 }

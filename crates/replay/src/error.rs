@@ -1,5 +1,6 @@
 //! The error type of the crate.
 
+use ferrod_archive::internal::last_good_advice;
 use ferrod_archive::{Generation, Moment};
 
 /// Why a moment could not be rebuilt.
@@ -53,9 +54,6 @@ impl Error {
 fn advice(last_good: Option<(Generation, Moment)>) -> String {
     match last_good {
         None => "; no earlier moment can be restored".to_owned(),
-        Some((Generation { number, .. }, moment)) => format!(
-            "; the last good moment is {moment}: restore it with --generation {number} --to-revision {}",
-            moment.revision
-        ),
+        Some((generation, moment)) => format!("; {}", last_good_advice(generation, moment)),
     }
 }

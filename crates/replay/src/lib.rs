@@ -20,6 +20,8 @@
 
 mod error;
 mod follow;
+mod left_out;
+mod lookout;
 mod machine;
 mod replay;
 mod source;

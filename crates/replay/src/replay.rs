@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use ferrod_archive::internal::Position;
 use ferrod_archive::{
     FetchedLog, File, Generation, LogRecord, Moment, RecordedState, RestorePlan, Target,
 };
@@ -11,6 +12,8 @@ use ferrod_mvcc::backend::Backend;
 use ferrod_snapshot::{Backup, Header};
 
 use crate::error::Error;
+use crate::follow::Following;
+use crate::left_out;
 use crate::machine::{self, ApplyFault, Machine};
 use crate::source::ClusterBackup;
 
@@ -27,7 +30,20 @@ pub struct Replay {
     machine: Machine,
     backend: Arc<dyn Backend>,
     base: File,
+    /// The last turn of the line.
+    pub(crate) head: Generation,
+    /// The turn of the last applied file.
+    folder: Generation,
     moment: Moment,
+    /// The file with an entry that has made the database useless.
+    pub(crate) spoiled_by: Option<File>,
+    remarks: Remarks,
+    pub(crate) following: Following,
+}
+
+/// What the user should know about the moment.
+struct Remarks {
+    auth_change: Option<Moment>,
     /// The highest end of the windows before.
     earlier: Option<(Generation, Moment)>,
     rival: Option<Generation>,
@@ -54,7 +70,9 @@ impl Replay {
         backend: Arc<dyn Backend>,
         progress: ReplayProgress<'_>,
     ) -> Result<Replay, Error> {
-        let plan = source.quick_plan(target)?;
+        let plan = source
+            .archive
+            .plan(source.cluster, &source.selector, target)?;
         let start = Start::receive(&source, plan, &backend, progress)?;
         let (mut replay, plan) = Replay::install(source, backend, start)?;
         let (logs, base_bytes) = (replay.unapplied(&plan.logs), replay.base.bytes);
@@ -62,6 +80,9 @@ impl Replay {
             progress(base_bytes + done, base_bytes + total)
         })?;
         replay.machine.settle()?;
+        let later = replay.unapplied(&plan.same_revision);
+        replay.remarks.auth_change =
+            left_out::last_auth_change(&replay.source.archive, later, replay.moment)?;
         Ok(replay)
     }
 
@@ -76,6 +97,7 @@ impl Replay {
         };
         drop(self.machine);
         let (mut replay, plan) = Replay::install(self.source, self.backend, start)?;
+        replay.following = self.following;
         let applied = replay.apply(replay.unapplied(&plan.logs), Target::Newest, &mut |_, _| {});
         Ok((replay, applied))
     }
@@ -104,20 +126,28 @@ impl Replay {
             last_good: plan
                 .bases
                 .iter()
-                .find(|file| **file < base)
+                .find(|file| file.end < base.end)
                 .map(|file| (file.generation, file.end))
                 .or(plan.earlier),
         })?;
-        let replay = Replay {
+        let mut replay = Replay {
             source,
             machine,
             backend,
             base,
             moment: base.end,
-            earlier: plan.highest_earlier,
-            rival: plan.rival,
-            passed_over,
+            head: plan.head,
+            folder: base.generation,
+            spoiled_by: None,
+            remarks: Remarks {
+                auth_change: None,
+                earlier: plan.highest_earlier,
+                rival: plan.rival,
+                passed_over,
+            },
+            following: Following::default(),
         };
+        replay.set_head(plan.head);
         Ok((replay, plan))
     }
 
@@ -125,6 +155,30 @@ impl Replay {
     #[must_use]
     pub fn moment(&self) -> Moment {
         self.moment
+    }
+
+    /// The same with its line.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn position(&self) -> Position {
+        Position {
+            folder: self.head,
+            moment: self.moment,
+        }
+    }
+
+    pub(crate) fn last_applied(&self) -> Position {
+        Position {
+            folder: self.folder,
+            moment: self.moment,
+        }
+    }
+
+    /// If a revision was wanted: the last change of users, roles or authentication between its write
+    /// and the next one. The database lacks these changes.
+    #[must_use]
+    pub fn left_out_auth_change(&self) -> Option<Moment> {
+        self.remarks.auth_change
     }
 
     /// The generation that it is from.
@@ -139,24 +193,24 @@ impl Replay {
         self.base
     }
 
-    /// The end of an earlier window, if it has a higher revision. Then the cluster was set back, or
-    /// has begun again without its data.
+    /// The end of an earlier window, if it has a higher revision. Then the cluster was set back.
     #[must_use]
     pub fn abandoned(&self) -> Option<(Generation, Moment)> {
-        self.earlier
+        self.remarks
+            .earlier
             .filter(|(_, end)| end.revision > self.moment.revision)
     }
 
     /// An older generation that has the wanted revision too, as after a restore.
     #[must_use]
     pub fn rival(&self) -> Option<Generation> {
-        self.rival
+        self.remarks.rival
     }
 
     /// What is wrong with newer full backups, which an older one and more of the log have replaced.
     #[must_use]
     pub fn passed_over(&self) -> &[ferrod_archive::Error] {
-        &self.passed_over
+        &self.remarks.passed_over
     }
 
     /// The keys, for reading.
@@ -220,14 +274,43 @@ impl Replay {
             }
             let fetched = ahead.pop_front().expect("at least this file is fetched");
             ahead_bytes -= file.bytes;
-            let records = fetched
-                .records()
-                .map_err(|error| Error::of_file(error, self.last_good()))?;
-            self.apply_file(file, records, target)?;
+            // Only the last file passes the time. Others may have times of a wrong clock.
+            let target = match target {
+                Target::Time(time) if Some(file) != logs.last() || file.end.time <= time => {
+                    Target::Newest
+                }
+                target => target,
+            };
+            match self
+                .read(file, fetched)
+                .map_err(|error| Error::of_file(error, self.last_good()))
+            {
+                Err(Error::Unusable { .. }) if target == Target::Time(self.moment.time) => break,
+                records => self.apply_file(file, records?, target)?,
+            }
             done += file.bytes;
             progress(done, total);
         }
         Ok(())
+    }
+
+    /// Returns the records of a file, if it continues the present state.
+    fn read(
+        &self,
+        file: &File,
+        fetched: FetchedLog,
+    ) -> Result<Vec<LogRecord>, ferrod_archive::Error> {
+        let (header, records) = fetched.read()?;
+        let overlap = records
+            .iter()
+            .find(|record| record.index == self.moment.index);
+        match overlap.map_or(header.before, |record| record.after) {
+            Some(state) if state != self.machine.state() => Err(ferrod_archive::Error::File {
+                name: file.name(),
+                problem: "continues another history than the files before it".to_owned(),
+            }),
+            _ => Ok(records),
+        }
     }
 
     fn apply_file(
@@ -237,6 +320,8 @@ impl Replay {
         target: Target,
     ) -> Result<(), Error> {
         let applied = self.moment.index;
+        // The advice names a time, so it must not be that of a bad entry.
+        let mut last_good = self.last_good();
         for record in records
             .into_iter()
             .skip_while(|record| record.index <= applied)
@@ -247,14 +332,20 @@ impl Replay {
                 break;
             }
             let (index, time) = (record.index, record.time);
-            self.machine.apply(record).map_err(|fault| match fault {
+            if time > self.moment.time {
+                last_good = self.last_good();
+            }
+            let outcome = self.machine.apply(record);
+            self.spoiled_by = outcome.is_err().then_some(*file);
+            outcome.map_err(|fault| match fault {
                 ApplyFault::Storage(error) => error,
                 ApplyFault::Diverged(difference) => Error::Diverged {
                     text: format!("entry {index} in {} {difference}", file.name()),
-                    last_good: self.last_good(),
+                    last_good,
                 },
             })?;
             let revision = self.machine.revision();
+            self.folder = file.generation;
             self.moment = Moment {
                 index,
                 revision,
@@ -303,8 +394,8 @@ impl Start {
                 Err(Error::Unusable { cause, .. }) => passed_over.push(cause),
                 Err(error) => return Err(error),
             }
-            if tried.is_empty() && plan.target == Target::Newest {
-                plan = source.plan(plan.target)?;
+            if tried.is_empty() {
+                plan = source.archive.widen(&plan)?;
             }
             tried.push(base);
         }

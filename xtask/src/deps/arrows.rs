@@ -60,7 +60,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("archive", &["env", "tls"]),
     (
         "replay",
-        &["archive", "logging", "mvcc", "snapshot", "store"],
+        &["archive", "logging", "mvcc", "proto", "snapshot", "store"],
     ),
     ("discovery", &["client", "config", "gotext", "logging"]),
     (

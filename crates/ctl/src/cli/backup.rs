@@ -26,6 +26,9 @@ pub(crate) enum BackupCommand {
     /// Creates a new data directory from one moment of a continuous backup
     #[command(override_usage = "restore <url> --data-dir {output dir} [options]")]
     Restore(BackupRestore),
+    /// Declares that the cluster of a generation or branch is gone, so that it is only restored by name
+    #[command(override_usage = "retire <url> {--generation N | --branch ID} [options]")]
+    Retire(BackupRetire),
     /// Restores one moment into a temporary directory, to show that it can be restored
     #[command(override_usage = "verify <url> [options]")]
     Verify(BackupVerify),
@@ -60,9 +63,26 @@ pub(crate) struct MomentFlags {
     /// Go back to this time, such as 2026-12-28T14:05:00Z, "14:05" (local time) or "10m ago"
     #[arg(long, value_name = "string")]
     pub(crate) to_time: Option<String>,
-    /// Use only this generation of the backup, instead of the newest one that has the moment
+    /// Use only this generation of the backup
     #[arg(long, value_name = "uint")]
     pub(crate) generation: Option<u32>,
+    /// Use this branch of the backup, with the generations before it; see "backup list"
+    #[arg(long, value_name = "string")]
+    pub(crate) branch: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct BackupRetire {
+    #[command(flatten)]
+    pub(crate) bucket: BucketFlags,
+    /// The last generation of the cluster
+    #[arg(long, value_name = "uint")]
+    pub(crate) generation: Option<u32>,
+    /// Its branch, if the generation has several
+    #[arg(long, value_name = "string")]
+    pub(crate) branch: Option<String>,
+    #[arg(hide = true)]
+    pub(crate) words: Vec<OsString>,
 }
 
 #[derive(Debug, Args)]

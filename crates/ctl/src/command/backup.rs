@@ -6,7 +6,9 @@ mod now;
 mod past;
 mod reading;
 mod restore;
+mod retire;
 mod signals;
+mod standby;
 mod time;
 
 pub(crate) use past::BackupPast;
@@ -25,6 +27,7 @@ pub(super) async fn run(
         BackupCommand::List(args) => list::run(&args, session),
         BackupCommand::Now(args) => now::run(&args, session).await,
         BackupCommand::Restore(args) => restore::run(&args, session.terminal),
+        BackupCommand::Retire(args) => retire::run(&args, session.terminal),
         BackupCommand::Verify(args) => restore::verify(&args, session.terminal),
     }
 }

@@ -22,11 +22,12 @@ use own_past::OwnPast;
 use report::{Progress, Tally};
 
 /// Flags that say how to read a backup.
-const BACKUP_FLAGS: [&str; 6] = [
+const BACKUP_FLAGS: [&str; 7] = [
     "backup-ca-file",
     "backup-endpoint",
     "backup-key-file",
     "backup-machine-credentials",
+    "branch",
     "cluster-id",
     "generation",
 ];
@@ -179,7 +180,10 @@ async fn agree(
 ) -> Result<Option<(Plan, Moment)>, Error> {
     let (mut plan, moment) = match &args.from {
         Some(url) => {
-            let cluster = endpoints::cluster_id(client).await?;
+            let cluster = (
+                endpoints::cluster_id(client).await?,
+                endpoints::writers(client).await?,
+            );
             let (backup, moment) = offline::open_backup(url, args, cluster, terminal)?;
             let mut past = OwnPast::check(backup, &moment, keys, settings).await?;
             let plan = compare(client, keys, &mut past, args.lost_leases, terminal);

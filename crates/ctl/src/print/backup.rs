@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use ferrod_archive::BackupWindow;
+use ferrod_archive::internal::Descent;
 use ferrod_gotext::format_size;
 use serde::Serialize;
 
@@ -26,10 +27,32 @@ struct Row {
     full_backups: usize,
     log_files: usize,
     bytes: u64,
+    branch: String,
+    began: &'static str,
+    parent: Option<Parent>,
+    state: &'static str,
+    #[serde(skip)]
+    descent: String,
+}
+
+#[derive(Debug, Serialize)]
+struct Parent {
+    cluster: String,
+    generation: u32,
+    revision: i64,
 }
 
 impl BackupWindows {
-    pub(crate) fn add(&mut self, window: &BackupWindow) {
+    pub(crate) fn add(&mut self, window: &BackupWindow, descent: &Descent) {
+        let head = window.head();
+        let beginning = descent.beginning(head);
+        let parent = beginning.parent.map(|parent| parent.folder.cluster);
+        let elsewhere = parent.filter(|cluster| *cluster != head.cluster);
+        let elsewhere = elsewhere.map_or_else(String::new, |id| format!(" of cluster {id:x}"));
+        let fork = descent.fork(head);
+        let fork = fork.map_or_else(String::new, |at| {
+            format!(", forked after revision {}", at.revision)
+        });
         let (first, last) = (window.first(), window.last());
         let files = window.full_backups().iter().chain(window.logs());
         self.windows.push(Row {
@@ -42,6 +65,19 @@ impl BackupWindows {
             full_backups: window.full_backups().len(),
             log_files: window.logs().len(),
             bytes: files.map(|file| file.bytes).sum(),
+            branch: format!("{:08x}", head.nonce),
+            began: beginning.how.name(),
+            parent: beginning.parent.map(|parent| Parent {
+                cluster: format!("{:x}", parent.folder.cluster),
+                generation: parent.folder.number,
+                revision: parent.moment.revision,
+            }),
+            state: match (descent.tips().contains(&head), descent.is_retired(head)) {
+                (false, _) => "continued",
+                (true, true) => "retired",
+                (true, false) => "current",
+            },
+            descent: format!("{beginning}{elsewhere}{fork}"),
         });
     }
 }
@@ -51,14 +87,14 @@ impl Printable for BackupWindows {
         self.windows.iter().try_for_each(|row| {
             writeln!(
                 out,
-                "cluster {}, generation {}: from revision {} at {} to revision {} at {}, {}",
+                "cluster {}, generation {}: from revision {} at {} to revision {} at {}, {}; branch {}, {}, {}",
                 row.cluster,
                 row.generation,
                 row.first_revision,
                 row.first_time,
                 row.last_revision,
                 row.last_time,
-                format_size(row.bytes)
+                format_size(row.bytes), row.branch, row.state, row.descent
             )
         })
     }
@@ -77,6 +113,9 @@ impl Printable for BackupWindows {
             "full backups",
             "log files",
             "size",
+            "branch",
+            "state",
+            "descent",
         ];
         let rows = self.windows.iter().map(|row| {
             vec![
@@ -88,6 +127,9 @@ impl Printable for BackupWindows {
                 row.full_backups.to_string(),
                 row.log_files.to_string(),
                 format_size(row.bytes),
+                row.branch.clone(),
+                row.state.to_owned(),
+                row.descent.clone(),
             ]
         });
         Some(TextTable::new(&columns, rows))

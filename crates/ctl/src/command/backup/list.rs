@@ -1,6 +1,7 @@
-//! `backup list`: the windows that can be restored.
+//! `backup list`: the windows that can be restored, and their descent.
 
 use ferrod_archive::Target;
+use ferrod_archive::internal::LineSelector;
 
 use super::reading;
 use crate::Error;
@@ -30,8 +31,9 @@ pub(super) fn run(args: &BackupList, session: &mut Session<'_, '_>) -> Result<()
         catalog
             .windows()
             .iter()
-            .for_each(|window| windows.add(window));
-        if let Err(error) = catalog.plan(Target::Newest) {
+            .for_each(|window| windows.add(window, catalog.descent()));
+        let chosen = archive.choose(catalog.descent(), &LineSelector::default(), Target::Newest);
+        if let Err(error) = chosen.and_then(|_| catalog.plan(Target::Newest)) {
             session
                 .terminal
                 .complain(format_args!("Warning: cluster {cluster:x}: {error}\n"))?;

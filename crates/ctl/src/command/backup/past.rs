@@ -19,15 +19,16 @@ pub(crate) struct BackupPast {
 
 impl BackupPast {
     /// Blocks. At SIGINT or SIGTERM it fails. If the URL has backups of several
-    /// clusters and the flags name none, that of `live_cluster` is read.
+    /// clusters and the flags name none, that of `live_cluster` is read, and of it the line of its `writers`.
     pub(crate) fn open(
         url: &str,
         bucket: &BucketFlags,
-        live_cluster: u64,
+        (live_cluster, writers): (u64, Vec<u64>),
         moment: &MomentFlags,
         terminal: &mut Terminal<'_>,
     ) -> Result<BackupPast, Error> {
-        let reading = Reading::new(url, bucket, moment)?.preferring(live_cluster);
+        let mut reading = Reading::new(url, bucket, moment)?.preferring(live_cluster);
+        reading.selector.writers = writers;
         let _signals = Signals::watch(reading.archive.clone(), 0)?;
         let mut replay = reading.replay_in(&temporary::directory()?, terminal)?;
         let views = replay.views()?;

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use ferrod_archive::internal::LineSelector;
 use ferrod_archive::{Archive, BucketAccess, Target};
 use ferrod_migrate::internal::{ScratchDatabase, raised_alarms};
 use ferrod_mvcc::KeyRange;
@@ -68,7 +69,7 @@ pub(super) struct Reading<'f> {
     pub(super) archive: Archive,
     target: Target,
     bucket: &'f BucketFlags,
-    generation: Option<u32>,
+    pub(super) selector: LineSelector,
     /// The cluster to take if there are several.
     preferred: Option<u64>,
 }
@@ -83,7 +84,7 @@ impl<'f> Reading<'f> {
             target: target(moment)?,
             archive: open(url, bucket)?,
             bucket,
-            generation: moment.generation,
+            selector: selector(moment.generation, moment.branch.as_deref())?,
             preferred: None,
         })
     }
@@ -114,7 +115,12 @@ impl<'f> Reading<'f> {
         terminal: &mut Terminal<'_>,
     ) -> Result<Replay, Error> {
         terminal.announce("listing the files of the backup")?;
-        let source = ClusterBackup::new(self.archive.clone(), self.cluster()?, self.generation);
+        let cluster = cluster(&self.archive, self.bucket, self.preferred)?;
+        let mut selector = self.selector.clone();
+        if self.preferred != Some(cluster) {
+            selector.writers.clear();
+        }
+        let source = ClusterBackup::of_line(self.archive.clone(), cluster, selector);
         // The size is known with the first report.
         let (mut idle, mut progress) = (Some(&mut *terminal), None);
         let replay = Replay::to(source, self.target, database, &mut |done, total| {
@@ -139,7 +145,17 @@ impl<'f> Reading<'f> {
         {
             let number = generation.number;
             terminal.complain(format_args!(
-                "Warning: the older generation {number} reaches {end}; if the cluster has begun again without its data, use --generation {number}\n"
+                "Warning: the older generation {number} reaches {end}; the cluster was set back since. For that state, use --generation {number}\n"
+            ))?;
+        }
+        // An undo, which has writers, leaves the users alone.
+        if let Some(change) = replay
+            .left_out_auth_change()
+            .filter(|_| self.selector.writers.is_empty())
+        {
+            terminal.complain(format_args!(
+                "Warning: this leaves out changes of users, roles or authentication that followed the write of revision {}; to have them, use --to-time {:.3}\n",
+                change.revision, change.time
             ))?;
         }
         if let Some(rival) = replay.rival() {
@@ -150,17 +166,40 @@ impl<'f> Reading<'f> {
         }
         Ok(replay)
     }
+}
 
-    fn cluster(&self) -> Result<u64, Error> {
-        match (&clusters(&self.archive, self.bucket)?[..], self.preferred) {
-            ([only], _) => Ok(*only),
-            (several, Some(preferred)) if several.contains(&preferred) => Ok(preferred),
-            (several, _) => Err(Error::Failed(format!(
-                "this URL has backups of several clusters ({}): see `backup list`, and choose one with --cluster-id",
-                hexadecimal(several)
-            ))),
-        }
+/// The only cluster that the flags mean, or else the preferred one.
+pub(super) fn cluster(
+    archive: &Archive,
+    flags: &BucketFlags,
+    preferred: Option<u64>,
+) -> Result<u64, Error> {
+    match (&clusters(archive, flags)?[..], preferred) {
+        ([only], _) => Ok(*only),
+        (several, Some(preferred)) if several.contains(&preferred) => Ok(preferred),
+        (several, _) => Err(Error::Failed(format!(
+            "this URL has backups of several clusters ({}): see `backup list`, and choose one with --cluster-id",
+            hexadecimal(several)
+        ))),
     }
+}
+
+pub(super) fn selector(
+    generation: Option<u32>,
+    branch: Option<&str>,
+) -> Result<LineSelector, Error> {
+    let parse = |text| {
+        u32::from_str_radix(text, 16).map_err(|_| {
+            Error::bad_arguments(format!(
+                "--branch {text:?} is not the 8 hexadecimal digits that `backup list` shows"
+            ))
+        })
+    };
+    Ok(LineSelector {
+        generation,
+        branch: branch.map(parse).transpose()?,
+        ..LineSelector::default()
+    })
 }
 
 fn target(flags: &MomentFlags) -> Result<Target, Error> {

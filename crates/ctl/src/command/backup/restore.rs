@@ -1,21 +1,18 @@
 //! `backup restore`, and `backup verify`, which restores into a temporary database.
 
-use std::time::Duration;
-
+use ferrod_archive::Generation;
+use ferrod_archive::internal::Position;
+use ferrod_datadir::internal::RestoredFrom;
+use ferrod_migrate::Restore;
 use ferrod_replay::Replay;
 
 use super::reading::{self, Reading};
 use super::signals::Signals;
+use super::standby;
 use crate::cli::{BackupRestore, BackupVerify};
 use crate::command::offline::NewMember;
 use crate::command::text;
 use crate::{Error, Terminal, temporary};
-
-const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
-/// Without an error, the position is logged once in so many intervals.
-const INTERVALS_PER_LINE: u64 = 60;
-/// All generations are compared once in so many, and at the end. That lists the log of a day.
-const INTERVALS_PER_COMPARISON: u64 = 600;
 
 pub(super) fn run(args: &BackupRestore, terminal: &mut Terminal<'_>) -> Result<(), Error> {
     let [url] = args.words.as_slice() else {
@@ -29,27 +26,67 @@ pub(super) fn run(args: &BackupRestore, terminal: &mut Terminal<'_>) -> Result<(
         ));
     }
     let member = NewMember::new(&args.member)?;
-    let reading = Reading::new(&text(url), &args.bucket, &args.moment)?;
+    let mut reading = Reading::new(&text(url), &args.bucket, &args.moment)?;
     let signals = Signals::watch(reading.archive.clone(), args.follow.into())?;
-    let is_complete = member.dirs.data_dir.join("member").exists();
-    let restore = member.begin().map_err(|error| match args.follow && is_complete {
-        true => Error::Failed(format!(
-            "{error}; a completed directory cannot follow again: remove it, unless a member has used it"
-        )),
-        false => error,
-    })?;
-    let mut replay = reading.replay(restore.create_database()?, terminal)?;
+    let (restore, mut replay) = begin(&member, &mut reading, args.follow, terminal)?;
+    let (mut doubt, mut followed) = (None, Vec::new());
     if args.follow {
-        replay = follow(replay, &signals, terminal)?;
+        (replay, doubt) =
+            standby::follow(replay, !reading.archive.is_directory(), &signals, terminal)?;
+        followed.extend(replay.followed().iter().map(|it| (it.number, it.nonce)));
     }
-    let moment = reading::describe(&replay);
+    let position = replay.position().to_string();
+    RestoredFrom { position, followed }.write(restore.directory().member())?;
+    let (moment, dir) = (reading::describe(&replay), member.dirs.data_dir.display());
     let revision = replay.moment().revision;
     let restored = restore.finish_in_place(replay.into_database()?, revision, &member.cluster)?;
     member.report(restored, terminal)?;
-    Ok(terminal.say(format_args!(
-        "Restored {moment} in {}",
-        member.dirs.data_dir.display()
-    ))?)
+    match doubt {
+        None => Ok(terminal.say(format_args!("Restored {moment} in {dir}"))?),
+        Some(doubt) => Err(Error::Failed(format!(
+            "{dir} is complete and has {moment}, but that may not be the state that you want: {doubt}"
+        ))),
+    }
+}
+
+/// Claims the directories, and replays. A reboot completes a standby like any SIGTERM, so its next
+/// start replaces that directory, once it has rebuilt the state.
+fn begin(
+    member: &NewMember,
+    reading: &mut Reading<'_>,
+    follows: bool,
+    terminal: &mut Terminal<'_>,
+) -> Result<(Restore, Replay), Error> {
+    let member_dir = member.dirs.member_dir();
+    let note = RestoredFrom::of_unused_standby(&member_dir).filter(|_| follows);
+    let Some((last, note)) = note.and_then(|it| Some((Position::parse(&it.position)?, it))) else {
+        let restore = member.begin().map_err(|error| match follows && member_dir.exists() {
+            true => Error::Failed(format!(
+                "{error}; a directory cannot follow again if a member has used it, or if it was not made with --follow"
+            )),
+            false => error,
+        })?;
+        let replay = reading.replay(restore.create_database()?, terminal)?;
+        return Ok((restore, replay));
+    };
+    let folder = |(number, nonce)| Generation {
+        number,
+        nonce,
+        ..last.folder
+    };
+    reading.selector.followed = note.followed.into_iter().map(folder).collect();
+    let restore = member.begin_beside_standby()?;
+    let replay = reading.replay(restore.create_database()?, terminal)?;
+    if replay.moment().revision < last.moment.revision {
+        return Err(Error::Failed(format!(
+            "the standby has {}, and the backup only {}: to follow it nevertheless, remove {}",
+            last.moment,
+            reading::describe(&replay),
+            member.dirs.data_dir.display()
+        )));
+    }
+    restore.directory().remove_standby()?;
+    Ok((restore, replay))
 }
 
 pub(super) fn verify(args: &BackupVerify, terminal: &mut Terminal<'_>) -> Result<(), Error> {
@@ -77,49 +114,4 @@ pub(super) fn verify(args: &BackupVerify, terminal: &mut Terminal<'_>) -> Result
     Ok(terminal.say(format_args!(
         "Verified {moment}: {keys} keys, from a full backup and {entries} entries"
     ))?)
-}
-
-/// Applies what the cluster writes until a signal comes, and then what is left. A bucket that is away
-/// then must not keep the standby from starting.
-fn follow(
-    mut replay: Replay,
-    signals: &Signals,
-    terminal: &mut Terminal<'_>,
-) -> Result<Replay, Error> {
-    // The standby matters more than a reader of these lines that has gone.
-    let mut say = |line: String| drop(terminal.complain(format_args!("{line}\n")));
-    say(format!(
-        "Following from {}; SIGINT or SIGTERM completes the directory",
-        reading::describe(&replay)
-    ));
-    let (mut reported, mut logged) = (None, (replay.generation(), replay.moment()));
-    for count in 1_u64.. {
-        let is_last = signals.wait(FOLLOW_INTERVAL);
-        let is_due = count.is_multiple_of(INTERVALS_PER_LINE);
-        let behind;
-        (replay, behind) =
-            replay.catch_up(is_last || count.is_multiple_of(INTERVALS_PER_COMPARISON))?;
-        // The same failure has other times and names in each try.
-        let kind = behind.as_ref().map(std::mem::discriminant);
-        let is_news =
-            std::mem::replace(&mut reported, kind) != kind || replay.generation() != logged.0;
-        match behind {
-            Some(error) if is_news || is_due || is_last => {
-                say(format!(
-                    "Warning: stuck at {}: {error}",
-                    reading::describe(&replay)
-                ));
-            }
-            None if is_news || is_due && replay.moment() != logged.1 => {
-                say(format!("Following at {}", reading::describe(&replay)));
-            }
-            _ if is_last => break,
-            _ => continue,
-        }
-        logged = (replay.generation(), replay.moment());
-        if is_last {
-            break;
-        }
-    }
-    Ok(replay)
 }

@@ -44,6 +44,13 @@ impl NewMember {
         Ok(Restore::begin(&self.dirs)?.bump_revision(self.bump))
     }
 
+    /// The same, although they have a standby that no member has used.
+    pub(in crate::command) fn begin_beside_standby(&self) -> Result<Restore, Error> {
+        let Directories { data_dir, wal_dir } = &self.dirs;
+        let new = ferrod_datadir::NewDataDir::begin_beside_standby(data_dir, wal_dir.as_deref())?;
+        Ok(Restore::in_directory(new).bump_revision(self.bump))
+    }
+
     pub(in crate::command) fn report(
         &self,
         restored: Restored,

@@ -1,7 +1,7 @@
 //! Makes sure that an undo talks to one cluster. Its calls are spread over the endpoints, so an old
 //! one in the list would mix the keys of two.
 
-use ferrod_client::Client;
+use ferrod_client::{Client, Code};
 use ferrod_gotext::quote;
 use futures_util::future::join_all;
 
@@ -12,6 +12,18 @@ use crate::{Error, Terminal};
 pub(super) async fn cluster_id(client: &Client) -> Result<u64, ferrod_client::Error> {
     let answer = client.lease_time_to_live(0, false).await?;
     Ok(answer.header.unwrap_or_default().cluster_id)
+}
+
+/// The ids by which the files of this cluster are told from those of its copies. Empty if the server
+/// does not know the call.
+pub(super) async fn writers(client: &Client) -> Result<Vec<u64>, ferrod_client::Error> {
+    match client.backup_writers().await {
+        Err(ferrod_client::Error::Status {
+            code: Code::Unimplemented,
+            ..
+        }) => Ok(Vec::new()),
+        answer => answer,
+    }
 }
 
 /// Asks each of several endpoints for its cluster, and leaves out those that do not tell.

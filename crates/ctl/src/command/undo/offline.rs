@@ -18,10 +18,16 @@ pub(super) fn unix_micros(text: &str) -> Result<i64, Error> {
 pub(super) fn open_backup(
     url: &str,
     args: &Undo,
-    cluster: u64,
+    (cluster, writers): (u64, Vec<u64>),
     terminal: &mut Terminal<'_>,
 ) -> Result<(BackupPast, Moment), Error> {
-    let past = BackupPast::open(url, &args.bucket, cluster, &args.moment, terminal)?;
+    let past = BackupPast::open(
+        url,
+        &args.bucket,
+        (cluster, writers),
+        &args.moment,
+        terminal,
+    )?;
     let writer = past.cluster();
     // Wrong endpoints would give one cluster the keys of another.
     if writer != cluster && args.bucket.cluster_id.is_none() {
@@ -33,7 +39,9 @@ pub(super) fn open_backup(
     let moment = Moment {
         revision: past.revision(),
         generation: Some(past.generation()),
-        is_chosen: writer != cluster || args.moment.generation.is_some(),
+        is_chosen: writer != cluster
+            || args.moment.generation.is_some()
+            || args.moment.branch.is_some(),
         meaning: Some(format!("The past is {}.", past.describe())),
     };
     Ok((past, moment))

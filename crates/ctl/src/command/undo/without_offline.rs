@@ -19,7 +19,7 @@ pub(super) fn unix_micros(_text: &str) -> Result<i64, Error> {
 pub(super) fn open_backup(
     _url: &str,
     _args: &Undo,
-    _cluster: u64,
+    _cluster: (u64, Vec<u64>),
     _terminal: &mut Terminal<'_>,
 ) -> Result<(ClusterPast, Moment), Error> {
     Err(missing("--from"))
