@@ -8,6 +8,7 @@ mod export;
 pub mod generations;
 pub mod handovers;
 pub mod health;
+pub mod lines;
 pub mod now;
 pub mod outages;
 pub mod retention;

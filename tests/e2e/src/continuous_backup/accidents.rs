@@ -38,7 +38,7 @@ pub fn a_volume_is_unmounted(programs: Programs) -> Result<()> {
 /// A member loses its directory, and starts a new cluster with the same id.
 ///
 /// # Errors
-/// If that removes the old backup, or the data of a standby.
+/// If that removes the old backup, or the data of a standby, or a restore takes the empty one.
 pub fn a_cluster_begins_again_without_data(programs: Programs) -> Result<()> {
     run_test(async |folder| {
         let bucket = programs.bucket(Storage::File, folder)?;
@@ -55,6 +55,23 @@ pub fn a_cluster_begins_again_without_data(programs: Programs) -> Result<()> {
         standby.wait_for("without its data").await?;
         ensure!(standby.finish().await? == revision);
         ensure!(bucket.verify(&["--generation=1"]).await? == revision);
+        ensure!(
+            bucket
+                .verify(&[])
+                .await
+                .is_err_and(|it| it.to_string().contains("with 0 keys"))
+        );
+        ensure!(cluster.metric(0, "ferrod_backup_other_lines").await? == 1.0);
+
+        cluster.kill_all()?;
+        fs::remove_dir_all(cluster.setup(0).data_dir())?;
+        bucket
+            .restore(cluster.setup(0), &["--generation=1"])
+            .await?;
+        cluster.start_all().await?;
+        let (revision, _) = settle(&cluster).await?;
+        ensure!(bucket.verify(&[]).await? == revision);
+        ensure!(cluster.metric(0, "ferrod_backup_other_lines").await? == 0.0);
         Ok(())
     })
 }
@@ -77,63 +94,15 @@ pub fn a_standby_is_behind_at_its_signal(programs: Programs) -> Result<()> {
     })
 }
 
-/// The cluster of a drill has the id and the URL of the real one, which goes on.
-///
-/// # Errors
-/// If a restore or a standby takes the drill's data without a word, or the real ones are lost.
-pub fn a_drill_writes_to_the_same_url(programs: Programs) -> Result<()> {
-    run_test(async |folder| {
-        let bucket = programs.bucket(Storage::File, folder)?;
-        let mut cluster = programs.start(&bucket, folder, 1, &[]).await?;
-        let (fork, _) = settle(&cluster).await?;
-        // The two need the same addresses. So the drill runs first, and its files come later.
-        let (data, real_data) = (cluster.setup(0).data_dir(), folder.join("real"));
-        cluster.kill_all()?;
-        fs::rename(&data, &real_data)?;
-        fs::create_dir(&data)?;
-        set_back(&mut cluster, &bucket, fork).await?;
-        put_noise(&cluster, 5, 10).await?;
-        settle(&cluster).await?;
-        cluster.kill_all()?;
-        let (drill, hidden) = (newest_generation(folder)?, folder.join("drill"));
-        fs::rename(&drill, &hidden)?;
-        fs::remove_dir_all(&data)?;
-        fs::rename(&real_data, &data)?;
-        cluster.start_all().await?;
-        settle(&cluster).await?;
-        let standby = Standby::start(&bucket, folder).await?;
-        fs::rename(&hidden, &drill)?;
-
-        let warning = "two clusters have written";
-        let refused = poll(PATIENCE, async || {
-            let (revision, _) = settle(&cluster).await.ok()?;
-            let error = bucket.verify(&[]).await.err()?;
-            error.to_string().contains(warning).then_some(revision)
-        });
-        let revision = refused.await.context("a restore takes the drill's data")?;
-        ensure!(bucket.verify(&["--generation=1"]).await? == revision);
-        standby.signal(Signal::TERM)?;
-        standby.wait_for(warning).await
-    })
-}
-
-/// The folder of the last generation in a `file://` bucket.
-fn newest_generation(folder: &Path) -> Result<PathBuf> {
-    let cluster = fs::read_dir(folder.join("bucket"))?.next();
-    let cluster = cluster.context("the bucket is empty")??;
-    let generations = fs::read_dir(cluster.path())?.map(|entry| entry.map(|entry| entry.path()));
-    let generations = generations.collect::<Result<Vec<_>, _>>()?;
-    generations.into_iter().max().context("no generation")
-}
-
-struct Standby {
+/// A running `restore --follow`.
+pub(super) struct Standby {
     process: Following,
     /// Both of its streams.
     output: PathBuf,
 }
 
 impl Standby {
-    async fn start(bucket: &Bucket, folder: &Path) -> Result<Standby> {
+    pub(super) async fn start(bucket: &Bucket, folder: &Path) -> Result<Standby> {
         let output = folder.join("follow.log");
         let file = File::create(&output)?;
         let mut command = bucket.command(&["backup", "restore"]);
@@ -166,7 +135,7 @@ impl Standby {
     }
 
     /// Returns the revision of the completed directory.
-    async fn finish(mut self) -> Result<i64> {
+    pub(super) async fn finish(mut self) -> Result<i64> {
         self.signal(Signal::TERM)?;
         self.signal(Signal::CONT)?;
         let ended = poll(PATIENCE, async || self.process.0.try_wait().ok().flatten()).await;

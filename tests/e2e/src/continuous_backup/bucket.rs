@@ -55,6 +55,8 @@ pub(crate) struct Bucket {
 pub(crate) struct Window {
     pub(crate) cluster: String,
     pub(crate) generation: u64,
+    pub(crate) branch: String,
+    pub(crate) began: String,
     pub(crate) first_revision: i64,
     pub(crate) last_revision: i64,
     pub(crate) last_time: String,
@@ -63,6 +65,15 @@ pub(crate) struct Window {
 }
 
 impl Window {
+    /// The flags that name exactly its line.
+    pub(crate) fn flags(&self) -> Vec<String> {
+        vec![
+            format!("--cluster-id={}", self.cluster),
+            format!("--generation={}", self.generation),
+            format!("--branch={}", self.branch),
+        ]
+    }
+
     pub(crate) fn contains(&self, revision: i64) -> bool {
         (self.first_revision..=self.last_revision).contains(&revision)
     }
@@ -127,7 +138,7 @@ impl Bucket {
         Ok(self.flag(format!("--backup-key-file={}", path.display())))
     }
 
-    pub(super) fn s3(&self) -> Result<&S3Server> {
+    pub(crate) fn s3(&self) -> Result<&S3Server> {
         match &self.server {
             Server::S3(server) => Ok(server),
             _ => bail!("{} is not on the small server", self.url),
@@ -203,12 +214,7 @@ impl Bucket {
     /// The command that makes the directory of a member which does not run.
     pub(super) fn restore_command(&self, member: &Setup) -> Command {
         let mut command = self.command(&["backup", "restore"]);
-        command.args([
-            format!("--name={}", member.name()),
-            format!("--initial-cluster={}", member.initial_cluster()),
-            format!("--initial-advertise-peer-urls={}", member.advertised_url()),
-            format!("--data-dir={}", member.data_dir().display()),
-        ]);
+        command.args(member_flags(member));
         command
     }
 
@@ -255,9 +261,19 @@ pub(crate) async fn output(mut command: Command) -> Result<String> {
 }
 
 /// The number after the word "revision" in the last line.
-pub(super) fn reported_revision(output: &str) -> Result<i64> {
+pub(crate) fn reported_revision(output: &str) -> Result<i64> {
     let after = (output.lines().last()).and_then(|line| line.split_once("revision "));
     let digits = after.and_then(|(_, rest)| rest.split(|c: char| !c.is_ascii_digit()).next());
     let revision = digits.and_then(|digits| digits.parse().ok());
     revision.with_context(|| format!("no revision is reported in {output:?}"))
+}
+
+/// The flags with which a restore makes this member.
+pub(super) fn member_flags(member: &Setup) -> [String; 4] {
+    [
+        format!("--name={}", member.name()),
+        format!("--initial-cluster={}", member.initial_cluster()),
+        format!("--initial-advertise-peer-urls={}", member.advertised_url()),
+        format!("--data-dir={}", member.data_dir().display()),
+    ]
 }

@@ -10,6 +10,7 @@ use ferrod_harness::{Cluster, Load, Program, run_test};
 use ferrod_store::ClusterLevel;
 
 use super::{stops_and_touches_nothing, wait_for_level};
+use crate::continuous_backup::{Programs, lines};
 
 /// Writes between two steps.
 const WRITES: u64 = 100;
@@ -34,6 +35,11 @@ pub struct Options {
 pub fn run(options: &Options) -> Result<()> {
     let new = Program::under_test(options.subject.as_deref())?;
     from_newest(&new).context("from the newest release")?;
+    let programs = Programs {
+        ferrod: new.path(),
+        ferroctl: &binaries::ferroctl()?,
+    };
+    lines::an_upgrade_keeps_the_window(programs).context("with a continuous backup")?;
     match options.only_newest {
         true => Ok(()),
         false => from_level_1(new),

@@ -1,6 +1,7 @@
 //! The continuous backup to a directory, and to the small S3 server.
 
 use ferrod_harness::s3::Condition;
+use ferrod_tests::continuous_backup::lines::{self, Double};
 use ferrod_tests::continuous_backup::{
     Programs, accidents, credentials, generations, handovers, health, now, outages, retention,
     shipping, standby, transfers,
@@ -190,9 +191,49 @@ fn a_standby_fetches_a_new_generation_at_its_signal() {
     accidents::a_standby_is_behind_at_its_signal(programs()).unwrap();
 }
 
+/// covers: P-B-05
 #[test]
-fn a_drill_at_the_same_url_is_noticed() {
-    accidents::a_drill_writes_to_the_same_url(programs()).unwrap();
+fn a_copy_is_told_apart() {
+    lines::a_double_is_told_apart(programs(), Double::Copy).unwrap();
+}
+
+/// covers: P-B-05
+#[test]
+fn a_forced_copy_is_told_apart() {
+    lines::a_double_is_told_apart(programs(), Double::ForcedCopy).unwrap();
+}
+
+/// covers: P-B-05
+#[test]
+fn a_drill_is_told_apart() {
+    lines::a_double_is_told_apart(programs(), Double::Drill).unwrap();
+}
+
+/// covers: P-B-05
+#[test]
+fn a_restored_snapshot_is_told_apart() {
+    lines::a_double_is_told_apart(programs(), Double::Snapshot).unwrap();
+}
+
+/// covers: P-B-05
+#[test]
+fn a_twin_is_told_apart() {
+    lines::a_double_is_told_apart(programs(), Double::Twin).unwrap();
+}
+
+#[test]
+fn a_gap_keeps_the_descent() {
+    lines::a_gap_keeps_the_descent(programs()).unwrap();
+}
+
+#[test]
+fn a_standby_survives_a_reboot() {
+    lines::a_standby_survives_a_reboot(programs()).unwrap();
+}
+
+#[test]
+fn an_idle_standby_backs_off() {
+    lines::an_idle_standby_backs_off(programs()).unwrap();
 }
 
 #[test]
