@@ -60,6 +60,7 @@ ends 0 1 del greeting
 ends 0 '1 to restore' undo greeting --to-revision=2 --yes
 await is_shipped 4
 ends 0 '1 to delete' undo --all --from="$url" "$key" --to-revision=3 --dry-run
+ends 0 'revision 4' backup now
 ends 0 ': 1 keys' backup verify "$url" "$key"
 ends 0 'Exported revision 4' backup export "$url" "$key" moment.db
 ends 0 'Restored revision 4' backup restore "$url" "$key" --data-dir=restored --bump-revision=1000 --mark-compacted
@@ -79,10 +80,17 @@ kill "$member"
 wait "$member" || true
 ends 0 ', 4, 1, ' snapshot status default.etcd
 become ferrod --data-dir=restored --backup-url="$url" "$key" 2>log &
+member=$!
 await is_shipped 1004
 # The row that raises the revision is no key.
 ends 0 ': 1 keys' backup verify "$url" "$key"
 ends 0 '"total":{"history_bytes":0,"keys":1,' usage --write-out=json
+
+kill "$member"
+wait "$member" || true
+become ferrod --data-dir=empty --backup-url="$url" "$key" 2>log &
+await is_shipped 1
+ends 0 Retired backup retire "$url" --generation=2
 
 [[ -z $(find . -maxdepth 1 -name '.?*') ]] || fail "temporary files are left: $(ls -A)"
 listed=$(ctl backup --help | sed -n '/^\(Available Commands\|COMMANDS\):/,/^$/s/^\s\+\([a-z]\+\).*/\1/p')

@@ -3,29 +3,9 @@
 
 # shellcheck source=tests/manual/lib.sh
 source "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/manual/three-members.sh
+source "$REPOSITORY/tests/manual/three-members.sh"
 
-export ETCDCTL_COMMAND_TIMEOUT=60s ETCDCTL_DIAL_TIMEOUT=60s
-
-# The namespace has only one user id, so the user of the service shares it with root.
-{ echo 'ferrod:x:0:0::/:' && cat /etc/passwd; } >"$SCRATCH/passwd"
-mount --bind "$SCRATCH/passwd" /etc/passwd
-
-# scp -r FOLDER root@10.0.0.N:
-scp() {
-  local host=${3%:}
-  mkdir -p "$SCRATCH/machines/${host##*.}/home"
-  cp -r "$2" "$SCRATCH/machines/${host##*.}/home"
-}
-
-# Continues in the shell of a member, which has the variables of step 2.
-on() {
-  machine "$1"
-  block 'STATE=new'
-  # shellcheck disable=SC2034 # The blocks read them.
-  NAME=m$1 ADDRESS=10.0.0.$1
-}
-
-at() { ferroctl --endpoints="https://10.0.0.$1:2379" "${@:2}"; }
 has_greeting() { [[ $(at "$1" get greeting --consistency=s --print-value-only) == hello ]]; }
 leads() { [[ $(at "$1" endpoint status | cut -d, -f9) == ' true' ]]; }
 has_voters() { [[ $(at 1 member list | grep ', started,.*false$' | cut -d, -f3 | sort | xargs) == "$*" ]]; }
@@ -44,18 +24,8 @@ answers_probe() {
   done
 }
 
-machine 9
-block 'for ca in' 2>/dev/null
-block 'provision()'
-block 'provision m1' 2>/dev/null
-for host in 1 2 3; do
-  on "$host"
-  block 'ETCD_NAME='
-  block '--no-block'
-done
-on 1
-await ferroctl --endpoints="$ENDPOINTS" endpoint health
-block 'put greeting'
+# shellcheck disable=SC2119 # It needs no further settings.
+set_up_cluster
 for host in 1 2 3; do await has_greeting "$host"; done
 has_voters m1 m2 m3
 

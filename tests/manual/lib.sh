@@ -28,10 +28,19 @@ fail() {
   exit 1
 }
 
+# split_page PAGE FOLDER: writes each block of commands to a file. `block` takes those of another page
+# while BLOCKS names their folder.
+split_page() {
+  mkdir "$2"
+  awk -v prefix="$2/$(basename "$1" .md)-" '
+    /^ *```/ { file = /```sh$/ ? prefix NR : ""; next }
+    file { print > file }' "$1"
+}
+
 # Prints the file of the one block that contains a text, or else of the one that is only this text.
 find_block() {
   local found file
-  found=$(grep -rlF -- "$1" "$SCRATCH/blocks") || fail "no block contains: $1"
+  found=$(grep -rlF -- "$1" "${BLOCKS:-$SCRATCH/blocks}") || fail "no block contains: $1"
   for file in $found; do
     [[ $(<"$file") != "$1" ]] || found=$file
   done
@@ -184,10 +193,8 @@ for folder in /etc /var /usr/local; do
     -o "userxattr,lowerdir=$folder,upperdir=$layers/upper$folder,workdir=$layers/work$folder"
 done
 unset {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
-mkdir "$SCRATCH/blocks" "$SCRATCH/used" "$SCRATCH/home"
+mkdir "$SCRATCH/used" "$SCRATCH/home"
 export HOME=$SCRATCH/home
 cd "$HOME"
-awk -v folder="$SCRATCH/blocks" '
-  /^ *```/ { file = /```sh$/ ? folder "/" NR : ""; next }
-  file { print > file }' "$PAGE"
+split_page "$PAGE" "$SCRATCH/blocks"
 trap finish EXIT

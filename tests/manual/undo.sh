@@ -69,6 +69,15 @@ agree '--from file:' >shown
 prints 'Set 3 keys back to revision 8.' cat shown
 prints 10 ferroctl get /app/size
 
+# The member restarts without its data.
+stop_all
+ferrod --data-dir=/var/lib/empty --backup-url=file:///var/backups/ferrod 2>ferrod.log &
+await backup_has 1
+ferroctl put /app/meanwhile written
+refuses --generation ferroctl undo --prefix /app/ --from file:///var/backups/ferrod --to-revision 8 --yes
+agree '--generation 1' >shown
+prints '3 to restore, 0 to revert, 1 to delete' cat shown
+
 suite='cargo xtask users kubernetes-backup'
 elsewhere 'NAMESPACE=shop' "$suite"
 elsewhere 'mv /etc/kubernetes/manifests/' "$suite"

@@ -1,14 +1,11 @@
 //! The disaster drill: all members of a cluster lose their data, and a backup brings every key,
 //! revision and lease back.
 //!
-//! Everything is done by the commands of an operator, which a shell runs. First they are those of
-//! etcd's tools, with ferroctl under their names and then with the real ones. At the end the page
-//! `docs/disaster.md` is followed, with all commands that are on it.
+//! Everything is done by the commands of an operator, which a shell runs. They are those of etcd's
+//! tools, with ferroctl under their names and then with the real ones.
 //!
 //! The members have the ports and addresses that the commands name. So the drill runs in a network
 //! of its own.
-
-mod page;
 
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -46,7 +43,7 @@ pub struct Options {
     pub is_alone: bool,
 }
 
-/// Loses all data four times, and restores them.
+/// Loses all data twice, and restores them.
 ///
 /// # Errors
 /// When a command fails, or something is not as it was.
@@ -71,8 +68,6 @@ pub fn run(options: &Options) -> Result<()> {
         )?;
         drill.by_hand(&real, restore_by_etcdutl).await?;
         println!("{written} objects came back by the real etcdctl and etcdutl");
-        page::follow(&mut drill, &own).await?;
-        println!("{written} objects came back by the commands of the page");
         Ok(())
     })
 }
@@ -98,10 +93,6 @@ fn restore(member: usize, data_dir: &Path) -> String {
     )
 }
 
-fn bucket_url(folder: &Path) -> String {
-    format!("file://{}/bucket", folder.display())
-}
-
 /// A cluster with TLS, and the folder in which the operator works.
 struct Drill {
     folder: PathBuf,
@@ -117,16 +108,15 @@ impl Drill {
         std::fs::write(&ca_file, ca.pem())?;
         let issued = ca.issue_at("etcd", &["127.0.0.1", "127.0.0.2", "127.0.0.3"]);
         let issued = issued.map_err(|error| anyhow!(error))?;
-        // As often, servers, members and clients have the same certificate. The page calls that of
-        // a client by another name.
-        let [certificate, _client] = ["server", "client"].map(|name| issued.write(folder, name));
-        let certificate = certificate.map_err(|error| anyhow!(error))?;
+        // As often, servers, members and clients have the same certificate.
+        let certificate = issued
+            .write(folder, "server")
+            .map_err(|error| anyhow!(error))?;
         let (ca, KeyPair { cert, key }) = (ca_file.display(), &certificate);
         let (cert, key) = (cert.display(), key.display());
         let program = Program::ferrod()?
             .clients_over_tls()
             .peers_over_tls()
-            .flag(format!("--backup-url={}", bucket_url(folder)))
             .flag("--client-cert-auth")
             .flag(format!("--trusted-ca-file={ca}"))
             .flag(format!("--cert-file={cert}"))
@@ -234,8 +224,6 @@ impl Drill {
         )?;
 
         self.cluster.kill_all()?;
-        // The page expects the backup of one cluster, and this restore may give another id.
-        std::fs::remove_dir_all(self.folder.join("bucket"))?;
         for member in self.cluster.members() {
             let data_dir = self.cluster.setup(member).data_dir();
             std::fs::remove_dir_all(&data_dir)?;

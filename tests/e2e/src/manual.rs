@@ -7,9 +7,8 @@ use anyhow::{Context, Result, ensure};
 use ferrod_harness::binaries::{self, workspace};
 
 /// The pages whose commands are all run by another suite.
-const ELSEWHERE: [(&str, &str); 6] = [
+const ELSEWHERE: [(&str, &str); 5] = [
     ("directories", "clients"),
-    ("disaster", "drill"),
     ("http", "clients"),
     ("kv", "clients"),
     ("locks", "interop"),
