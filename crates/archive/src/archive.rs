@@ -64,6 +64,19 @@ impl Archive {
         self.bucket.cancel();
     }
 
+    /// From now on, requests are repeated for seconds instead of minutes.
+    #[doc(hidden)]
+    pub fn hurry(&self) {
+        self.bucket.hurry();
+    }
+
+    /// The observer gets each failure of a request that has been failing for seconds and is tried
+    /// again, and `None` when that is over. It must not block. Only the first observer is kept.
+    #[doc(hidden)]
+    pub fn on_trouble(&self, observer: impl Fn(Option<&Error>) + Send + Sync + 'static) {
+        self.bucket.on_trouble(observer);
+    }
+
     /// Whether [`Archive::cancel`] was called.
     #[must_use]
     pub fn is_canceled(&self) -> bool {

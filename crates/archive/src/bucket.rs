@@ -42,7 +42,8 @@ const REMOVED_AT_ONCE: usize = 1000;
 pub(crate) struct Bucket {
     store: Store,
     retries: Arc<Retries>,
-    patience: Patience,
+    /// A member has other things to look after, and other uses for its memory.
+    is_of_member: bool,
     runtime: Handle,
     canceled: watch::Sender<bool>,
 }
@@ -88,12 +89,7 @@ impl Bucket {
         Ok(Bucket {
             retries: Retries::new(secrets, matches!(store, Store::Cloud(_))),
             store,
-            // A member tries again by itself, and has other things to look after meanwhile.
-            patience: if creates {
-                Patience::Brief
-            } else {
-                Patience::Long
-            },
+            is_of_member: creates,
             runtime: handle,
             canceled,
         })
@@ -108,12 +104,10 @@ impl Bucket {
         *self.canceled.borrow()
     }
 
-    /// From now on, no request is repeated for minutes.
     pub(crate) fn hurry(&self) {
         self.retries.hurry();
     }
 
-    /// Only the first observer is kept.
     pub(crate) fn on_trouble(&self, observer: impl Fn(Option<&Error>) + Send + Sync + 'static) {
         self.retries.observer.get_or_init(|| Box::new(observer));
     }
@@ -200,7 +194,15 @@ impl Bucket {
     }
 
     fn request(&self, verb: &'static str, name: &str) -> Request {
-        self.retries.request(verb, name, self.patience)
+        self.retries.request(verb, name, self.patience())
+    }
+
+    /// A member tries again by itself.
+    fn patience(&self) -> Patience {
+        match self.is_of_member {
+            true => Patience::Brief,
+            false => Patience::Long,
+        }
     }
 
     fn start<T: Send + 'static>(

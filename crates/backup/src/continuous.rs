@@ -131,6 +131,12 @@ impl Shipping {
             settings,
             requests,
         });
+        let observed = Arc::downgrade(&shared);
+        shared.archive.on_trouble(move |error| {
+            if let Some(shared) = observed.upgrade() {
+                shared.report.trouble(error);
+            }
+        });
         let ((stop, stopping), (running, ended)) = (mpsc::channel(), oneshot::channel());
         let shipper = Shipper::new(shared.clone(), start);
         let thread = std::thread::Builder::new().name("backup-log".to_owned());

@@ -22,6 +22,8 @@ const LONG_TIME: Duration = Duration::from_secs(5 * 60);
 pub(super) enum Patience {
     /// A few times.
     Brief,
+    /// For some seconds.
+    Hurried,
     /// For minutes.
     Long,
 }
@@ -58,6 +60,7 @@ impl Backoff {
         let goes_on = match (failure, patience) {
             (Denied | Missing | TooShort | Refused, _) => false,
             (Stalled | Disconnected | Busy, Patience::Long) => failing_for < LONG_TIME,
+            (Stalled | Disconnected | Busy, Patience::Hurried) => failing_for < BRIEF_TIME,
             // Otherwise a slow bucket would never get the longest limit.
             (Stalled, Patience::Brief) => self.stalls <= DOUBLINGS_MAX,
             (Disconnected | Busy, Patience::Brief) => {

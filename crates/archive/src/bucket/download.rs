@@ -15,6 +15,7 @@ use crate::error::Error;
 
 const PART_BYTES: u64 = 4 << 20;
 const PARTS_AHEAD: usize = 8;
+const PARTS_AHEAD_IN_MEMBER: usize = 5;
 /// The first part is short and comes alone, because some readers want only the header.
 const FIRST_PART_BYTES: u64 = 256 << 10;
 
@@ -52,8 +53,9 @@ impl Download {
 
     fn request_parts(&mut self) {
         let (part_bytes, ahead, patience) = match self.requested {
-            0 => (FIRST_PART_BYTES, 1, self.bucket.patience),
+            0 => (FIRST_PART_BYTES, 1, self.bucket.patience()),
             // A failure would waste the parts before it.
+            _ if self.bucket.is_of_member => (PART_BYTES, PARTS_AHEAD_IN_MEMBER, Patience::Long),
             _ => (PART_BYTES, PARTS_AHEAD, Patience::Long),
         };
         while self.parts.len() < ahead && self.requested < self.length {

@@ -136,9 +136,10 @@ impl Request {
         let patience = {
             let mut state = self.retries.state.lock();
             state.has_answered |= failure.kind == FailureKind::Busy;
-            match state.has_answered && !state.is_hurried {
-                true => self.patience,
-                false => Patience::Brief,
+            match (state.has_answered, state.is_hurried) {
+                (false, _) => Patience::Brief,
+                (true, true) => Patience::Hurried,
+                (true, false) => self.patience,
             }
         };
         let pause = self.backoff.after(failure.kind, failing_for, patience);

@@ -69,6 +69,8 @@ pub(super) enum Step {
     Check,
     Read,
     Removal,
+    /// A request of any step that is still being repeated.
+    Request,
 }
 
 pub(super) struct Report {
@@ -87,7 +89,7 @@ struct State {
     behind_since: Option<SystemTime>,
     other_lines: usize,
     /// By [`Step`].
-    failures: [Option<Failure>; 5],
+    failures: [Option<Failure>; 6],
 }
 
 impl Report {
@@ -218,6 +220,13 @@ impl Report {
         );
     }
 
+    /// A full backup may go on after the turn, when the metrics are those of another member.
+    pub(super) fn trouble(&self, error: Option<&ferrod_archive::Error>) {
+        if error.is_none() || self.metrics.archive.shipping.get() == 1 {
+            self.outcome(Step::Request, error.cloned().map(Failure::from));
+        }
+    }
+
     /// Logs only changes, because a step is repeated every second.
     pub(super) fn outcome(&self, step: Step, failure: Option<Failure>) {
         let (metrics, url) = (&self.metrics.archive, &self.url);
@@ -231,6 +240,7 @@ impl Report {
             Step::Check => "check the files",
             Step::Read => "read the full backup",
             Step::Removal => "remove old files",
+            Step::Request => "repeat a request",
         };
         match &failure {
             None if before.is_none() => return,

@@ -1,12 +1,14 @@
 //! How files get to the bucket: in parts, over TLS, and with faults.
 
 use std::path::Path;
+use std::process::Stdio;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::certificates::Certificates;
 use ferrod_harness::clock::poll;
-use ferrod_harness::s3::{Fault, Operation};
+use ferrod_harness::s3::{Condition, Fault, Operation};
 use ferrod_harness::{Cluster, PATIENCE, Program, run_test};
+use rustix::process::{Pid, Signal, kill_process};
 
 use super::bucket::Bucket;
 use super::{Programs, Storage, put_noise, read_data, settle, wait_for_metric, wait_shipped};
@@ -50,6 +52,42 @@ pub fn failing_parts_are_reported_and_aborted(programs: Programs) -> Result<()> 
             (s3.unfinished_uploads() == 0).then_some(())
         });
         aborted.await.context("the upload is abandoned")
+    })
+}
+
+/// The bucket fails for good while a standby follows.
+///
+/// # Errors
+/// If the standby waits in silence, or for minutes after its signal.
+pub fn a_standby_takes_over_without_its_bucket(programs: Programs) -> Result<()> {
+    run_test(async |folder| {
+        let bucket = programs.bucket(Storage::S3, folder)?;
+        drop(programs.start(&bucket, folder, 1, &[]).await?);
+        let (log, mut command) = (
+            folder.join("standby.log"),
+            bucket.command(&["backup", "restore"]),
+        );
+        command
+            .args(["--follow", "--data-dir"])
+            .arg(folder.join("standby"));
+        let mut standby = command
+            .stdout(Stdio::null())
+            .stderr(std::fs::File::create(&log)?)
+            .spawn()?;
+        let said = || std::fs::read_to_string(&log).unwrap_or_default();
+        let says = |words| poll(PATIENCE, async move || said().contains(words).then_some(()));
+        let ended = async {
+            says("Following from").await?;
+            bucket.s3().ok()?.set(Condition::Overloaded).ok()?;
+            says("; trying again").await?;
+            kill_process(Pid::from_child(&standby), Signal::TERM).ok()?;
+            poll(PATIENCE, async || standby.try_wait().ok()?).await
+        };
+        let ended = ended.await;
+        standby.kill()?;
+        standby.wait()?;
+        ensure!(ended.is_some_and(|status| status.success()), "{}", said());
+        Ok(())
     })
 }
 

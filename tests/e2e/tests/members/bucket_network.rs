@@ -11,7 +11,11 @@ use ferrod_harness::s3::{Condition, Fault, Network, Operation, S3Server};
 use ferrod_harness::{PATIENCE, block_on};
 use tempfile::TempDir;
 
-const GENERATION: Generation = Generation { cluster: 1, number: 1, nonce: 1 };
+const GENERATION: Generation = Generation {
+    cluster: 1,
+    number: 1,
+    nonce: 1,
+};
 const PART_BYTES: usize = 6 << 20;
 
 fn access(server: &S3Server) -> BucketAccess {
@@ -35,7 +39,11 @@ fn noise(bytes: usize) -> Vec<u8> {
 }
 
 fn moment(index: u64) -> Moment {
-    Moment { index, revision: 1, time: Default::default() }
+    Moment {
+        index,
+        revision: 1,
+        time: Default::default(),
+    }
 }
 
 fn begin(archive: &Archive, content: &[u8]) -> Result<FullWriter, Error> {
@@ -44,7 +52,8 @@ fn begin(archive: &Archive, content: &[u8]) -> Result<FullWriter, Error> {
 }
 
 fn read(archive: &Archive, file: File) -> Result<Vec<u8>, Error> {
-    let (mut reader, mut all, mut buffer) = (archive.read_full(file)?, Vec::new(), vec![0; 1 << 20]);
+    let (mut reader, mut all, mut buffer) =
+        (archive.read_full(file)?, Vec::new(), vec![0; 1 << 20]);
     while let length @ 1.. = reader.read(&mut buffer)? {
         all.extend_from_slice(&buffer[..length]);
     }
@@ -59,7 +68,12 @@ fn wait_until(holds: impl Fn() -> bool) -> Result<()> {
 #[test]
 fn each_part_is_repeated_by_itself() -> Result<()> {
     let ((_folder, server, archive), content) = (start()?, noise(2 * PART_BYTES));
-    for fault in [Fault::SlowDown, Fault::Reset, Fault::LostAnswer, Fault::CutAnswer] {
+    for fault in [
+        Fault::SlowDown,
+        Fault::Reset,
+        Fault::LostAnswer,
+        Fault::CutAnswer,
+    ] {
         for operation in [Operation::Part, Operation::Complete] {
             server.inject(fault, 1, Some(operation));
         }
@@ -103,14 +117,26 @@ fn parts_go_in_parallel_and_a_cancellation_aborts_them() -> Result<()> {
 fn a_list_continues_after_a_failed_page() -> Result<()> {
     let (_folder, server, archive) = start()?;
     let first = begin(&archive, b"")?.finish()?;
-    let name = |index| File { end: moment(index), ..first }.name();
+    let name = |index| {
+        File {
+            end: moment(index),
+            ..first
+        }
+        .name()
+    };
     server.list_also((2..=4500).map(name));
-    server.set_network(Network { failing_share: 0.5, ..Network::default() });
+    server.set_network(Network {
+        failing_share: 0.5,
+        ..Network::default()
+    });
     let before = server.requests();
     let files = Archive::open(&access(&server))?.full_backups(GENERATION)?;
     assert!(files.iter().map(|file| file.end.index).eq(1..=4500));
     let after = server.requests();
-    assert!(after.faults > 1 && after.list - before.list >= 5, "{after:?}");
+    assert!(
+        after.faults > 1 && after.list - before.list >= 5,
+        "{after:?}"
+    );
     Ok(())
 }
 
@@ -118,7 +144,9 @@ fn a_list_continues_after_a_failed_page() -> Result<()> {
 fn wrong_credentials_are_tried_once() -> Result<()> {
     let (_folder, server, _) = start()?;
     let mut access = access(&server);
-    access.variables.insert("AWS_SECRET_ACCESS_KEY".into(), "wrong".into());
+    access
+        .variables
+        .insert("AWS_SECRET_ACCESS_KEY".into(), "wrong".into());
     let listed = Archive::open(&access)?.clusters();
     assert_eq!(listed.map_err(|error| error.cause()), Err(Cause::Denied));
     assert_eq!(server.requests().total(), 1);
@@ -166,17 +194,26 @@ fn a_self_signed_certificate_is_trusted_if_it_is_named() -> Result<()> {
         let mut by_flag = access(&server);
         by_flag.ca_file = Some(pair.cert.clone());
         let by_path = with("AWS_CA_BUNDLE", pair.cert.display().to_string());
-        let by_text = with("AWS_PROXY_CA_CERTIFICATE", std::fs::read_to_string(&pair.cert)?);
+        let by_text = with(
+            "AWS_PROXY_CA_CERTIFICATE",
+            std::fs::read_to_string(&pair.cert)?,
+        );
         let (trusting, distrustful) = match fits {
             true => (vec![by_flag, by_path, by_text], access(&server)),
-            false => (vec![with("AWS_ALLOW_INVALID_CERTIFICATES", "true".into())], by_flag),
+            false => (
+                vec![with("AWS_ALLOW_INVALID_CERTIFICATES", "true".into())],
+                by_flag,
+            ),
         };
         for access in trusting {
             Archive::open(&access)?.clusters()?;
         }
         let refusal = Archive::open(&distrustful)?.clusters().err();
         let refusal = refusal.context("it is trusted")?.to_string();
-        assert!(refusal.contains("failed to verify certificate"), "{refusal}");
+        assert!(
+            refusal.contains("failed to verify certificate"),
+            "{refusal}"
+        );
     }
     Ok(())
 }
@@ -184,10 +221,15 @@ fn a_self_signed_certificate_is_trusted_if_it_is_named() -> Result<()> {
 #[test]
 fn only_the_owner_can_read_files_in_a_directory() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let archive = Archive::create(&BucketAccess::new(format!("file://{}", folder.path().display())))?;
+    let archive = Archive::create(&BucketAccess::new(format!(
+        "file://{}",
+        folder.path().display()
+    )))?;
     let mode = |path: &Path| anyhow::Ok(path.metadata()?.permissions().mode() & 0o777);
     for content in [noise(10), noise(PART_BYTES)] {
-        let path = folder.path().join(begin(&archive, &content)?.finish()?.name());
+        let path = folder
+            .path()
+            .join(begin(&archive, &content)?.finish()?.name());
         let modes: Result<Vec<_>> = path.ancestors().take(4).map(mode).collect();
         assert_eq!(modes?, [0o600, 0o700, 0o700, 0o700]);
     }

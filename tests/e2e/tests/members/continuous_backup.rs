@@ -162,6 +162,16 @@ fn a_standby_follows_leaders_and_generations() {
 }
 
 #[test]
+fn failing_parts_are_reported_and_aborted() {
+    transfers::failing_parts_are_reported_and_aborted(programs()).unwrap();
+}
+
+#[test]
+fn a_standby_takes_over_without_its_bucket() {
+    transfers::a_standby_takes_over_without_its_bucket(programs()).unwrap();
+}
+
+#[test]
 fn a_private_ca_must_be_named() {
     transfers::a_private_ca_must_be_named(programs()).unwrap();
 }

@@ -64,7 +64,10 @@ async fn only_a_bucket_that_has_answered_is_waited_for() {
     ));
     assert_eq!(run(&bucket, Patience::Brief, away).await, (false, 5, 1));
     bucket.hurry();
-    assert_eq!(run(&bucket, Patience::Long, away).await, (false, 5, 1));
+    assert!(matches!(
+        run(&bucket, Patience::Long, away).await,
+        (false, _, 8..13)
+    ));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,7 +1,9 @@
 //! What all commands do to reach a moment of a backup.
 
+use std::io::{self, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrod_archive::internal::LineSelector;
 use ferrod_archive::{Archive, BucketAccess, Target};
@@ -21,7 +23,27 @@ pub(super) fn open(url: &str, flags: &BucketFlags) -> Result<Archive, Error> {
     access.ca_file = flags.backup_ca_file.as_ref().map(PathBuf::from);
     access.key_file = flags.backup_key_file.as_ref().map(PathBuf::from);
     access.machine_credentials = flags.backup_machine_credentials;
-    Ok(Archive::open(&access)?)
+    let archive = Archive::open(&access)?;
+    warn_of_trouble(&archive);
+    Ok(archive)
+}
+
+/// Says once for each outage why the command waits. The terminal belongs to the waiting thread.
+fn warn_of_trouble(archive: &Archive) {
+    let has_warned = AtomicBool::new(false);
+    archive.on_trouble(move |trouble| {
+        let line = match (
+            trouble,
+            has_warned.swap(trouble.is_some(), Ordering::Relaxed),
+        ) {
+            (Some(_), true) => return,
+            (Some(error), false) => format!("Warning: {error}; trying again"),
+            (None, _) => "The bucket works again".to_owned(),
+        };
+        // A line of progress may have been begun.
+        let start = if io::stderr().is_terminal() { "\n" } else { "" };
+        let _reader_gone = writeln!(io::stderr(), "{start}{line}");
+    });
 }
 
 /// The clusters that the flags mean: the named one, or else all. There is at least one.

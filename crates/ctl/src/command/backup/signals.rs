@@ -16,7 +16,7 @@ pub(super) struct Signals {
 }
 
 impl Signals {
-    /// So many signals are only noted, before one cancels.
+    /// So many signals only shorten the wait for a failing bucket, before one cancels.
     pub(super) fn watch(archive: Archive, noted: usize) -> io::Result<Signals> {
         let ((tell, received), (ready, is_ready)) = (mpsc::channel(), mpsc::channel());
         let (_watching, dropped) = oneshot::channel();
@@ -25,6 +25,7 @@ impl Signals {
             let _gone = ready.send(());
             for count in 0.. {
                 interrupt.received().await;
+                archive.hurry();
                 if count >= noted {
                     archive.cancel();
                 }
