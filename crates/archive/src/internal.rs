@@ -5,4 +5,4 @@ pub use crate::log_file::LogHeader;
 pub use crate::origin::{Began, Beginning, Position, TurnOrigin};
 pub use crate::refusal::last_good_advice;
 pub use crate::retention::Expired;
-pub use crate::writer::TurnWriter;
+pub use crate::writer::{FILES_PER_INDEX, TurnWriter};

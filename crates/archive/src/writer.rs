@@ -10,7 +10,7 @@ use crate::names::{File, Generation, Moment, Object};
 use crate::origin::{Position, TurnOrigin};
 
 /// With a file every 0.7 s, the index files of two weeks fit on one page of a list.
-pub(crate) const FILES_PER_INDEX: usize = 2000;
+pub const FILES_PER_INDEX: usize = 2000;
 
 /// The only writer of a folder's log. Each call may be repeated after an error.
 #[derive(Debug)]
@@ -88,7 +88,9 @@ impl Archive {
         self.write_text(&Object::Retired(end.moment.index).name(end.folder), "")
     }
 
-    pub(crate) fn write_index(&self, files: &[File]) -> Result<(), Error> {
+    /// Writes the index of these consecutive log files.
+    #[doc(hidden)]
+    pub fn write_index(&self, files: &[File]) -> Result<(), Error> {
         let last = files.last().expect("an index has files");
         let lines = files.iter().map(|it| format!("{} {}", it.name(), it.bytes));
         let name = Object::Index(last.end).name(last.generation);

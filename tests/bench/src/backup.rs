@@ -9,6 +9,7 @@ mod memory;
 mod replay;
 mod standby;
 mod transfer;
+mod week;
 mod writes;
 
 use std::path::PathBuf;
@@ -64,8 +65,8 @@ pub struct Options {
     /// Length of a window of `writes` in seconds
     #[arg(long, default_value_t = 3.0)]
     seconds: f64,
-    /// Factor on the puts of `replay`, on the 10 GB of `transfer`, and on the data, the buffer and the
-    /// load of `memory`
+    /// Factor on the puts of `replay`, on the 10 GB of `transfer`, on the files of `week`, and on
+    /// the data, the buffer and the load of `memory`
     #[arg(long, default_value_t = 1.0)]
     scale: f64,
     /// Nodes of Kubernetes whose traffic `transfer` has
@@ -91,6 +92,8 @@ enum BackupRow {
     Transfer,
     /// Requests of a standby whose cluster is idle
     Standby,
+    /// LIST requests for `--to-time` in a week of files
+    Week,
 }
 
 /// What all rows need.
@@ -164,6 +167,7 @@ impl BackupBench<'_> {
             BackupRow::Memory => memory::run(self).await?,
             BackupRow::Transfer => return transfer::run(self, lines).await,
             BackupRow::Standby => standby::run(self).await?,
+            BackupRow::Week => week::run(self)?,
         };
         Ok(())
     }

@@ -10,8 +10,8 @@ use super::{BackupBench, Compared};
 use crate::measure::{Demand, measure};
 
 /// The time in which it restores, and backs off.
-const SETTLING: Duration = Duration::from_secs(60);
-const WINDOW: Duration = Duration::from_secs(120);
+const SETTLING: Duration = Duration::from_secs(40);
+const WINDOW: Duration = Duration::from_secs(60);
 const PREFIX: &str = "standby";
 
 pub(super) async fn run(bench: &BackupBench<'_>) -> Result<Vec<Compared>> {
