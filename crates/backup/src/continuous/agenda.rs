@@ -116,7 +116,7 @@ impl Agenda {
                 (self.health, self.check_at) = (Health::Sound, now + self.check_interval);
             }
             Task::Read(file) => self.read = Some((file, now)),
-            Task::Tidy => (self.check_at, self.needs_tidying) = (now, false),
+            Task::Tidy => self.needs_tidying = false,
         }
     }
 
@@ -191,7 +191,7 @@ mod tests {
         let (tasks, read) = (tasks(2 * DAY, Agenda::done), Task::Read(full(1)));
         assert_eq!(tasks[..4], [Task::Full, Task::Check, read, Task::Tidy]);
         let counts = [Task::Full, Task::Check, read].map(|task| count(&tasks, task));
-        assert_eq!(counts, [1, 2 * 1440 + 1, 2]);
+        assert_eq!(counts, [1, 2 * 1440, 2]);
     }
 
     #[test]

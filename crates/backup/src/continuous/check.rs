@@ -116,7 +116,8 @@ impl Check<'_> {
     fn full_backups(&self, line: &OwnLine) -> Result<Vec<File>, Finding> {
         let archive = &self.shared.archive;
         let (_, base) = self.progress.full.expect("only a window is checked");
-        let listed = line.full.clone();
+        let mut listed = line.full.clone();
+        listed.retain(|file| file.end.index >= line.kept_from);
         let Some(&newest) = listed.last().filter(|file| file.end >= base.end) else {
             return Err(match archive.has(base)? {
                 true if line.has_lost(base.generation) => Finding::Defect(format!(

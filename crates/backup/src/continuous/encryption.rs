@@ -53,26 +53,36 @@ fn refusal(cluster: u64) -> Error {
 
 /// Judges by the newest generation that has a file with a sound header.
 fn is_encrypted(archive: &Archive, cluster: u64) -> Result<Option<bool>, Error> {
-    for generation in archive.generations(cluster)?.into_iter().rev() {
-        if let Some(found) = needs_key(archive, generation)? {
+    let folders = archive.generations(cluster)?;
+    for turns in folders.chunk_by(|a, b| a.number == b.number).rev() {
+        if let Some(found) = needs_key(archive, turns)? {
             return Ok(Some(found));
         }
     }
     Ok(None)
 }
 
-fn needs_key(archive: &Archive, generation: Generation) -> Result<Option<bool>, Error> {
+/// The full backups come first, because the list of a log may be long.
+fn needs_key(archive: &Archive, turns: &[Generation]) -> Result<Option<bool>, Error> {
     let judge = |opened: Result<(), Error>| match opened {
         Ok(()) => Some(Ok(false)),
         Err(Error::Key { .. }) => Some(Ok(true)),
         Err(Error::File { .. }) => None,
         Err(error) => Some(Err(error)),
     };
-    let mut full = archive.full_backups(generation)?.into_iter().rev();
-    if let Some(found) = full.find_map(|file| judge(archive.read_full(file).map(drop))) {
-        return found.map(Some);
+    for turn in turns {
+        let mut full = archive.full_backups(*turn)?.into_iter().rev();
+        if let Some(found) = full.find_map(|file| judge(archive.read_full(file).map(drop))) {
+            return found.map(Some);
+        }
     }
-    let mut logs = archive.logs_from(generation, 0)?.into_iter().rev();
-    logs.find_map(|file| judge(archive.fetch_log(file).records().map(drop)))
-        .transpose()
+    for turn in turns {
+        let mut logs = archive.logs_from(*turn, 0)?.into_iter().rev();
+        if let Some(found) =
+            logs.find_map(|file| judge(archive.fetch_log(file).records().map(drop)))
+        {
+            return found.map(Some);
+        }
+    }
+    Ok(None)
 }

@@ -57,8 +57,8 @@ pub(super) fn write(shared: &Shared, generation: Generation) -> Result<File, Fai
     Ok(file)
 }
 
-/// Removes what has expired. Returns whether there was something.
-pub(super) fn tidy(shared: &Shared, generation: Generation) -> Result<bool, Failure> {
+/// Removes what has expired.
+pub(super) fn tidy(shared: &Shared, generation: Generation) -> Result<(), Failure> {
     let archive = &shared.archive;
     if let Some(retention) = retention(&shared.settings)
         && let files @ 1.. = archive.remove_ancestors(
@@ -72,9 +72,8 @@ pub(super) fn tidy(shared: &Shared, generation: Generation) -> Result<bool, Fail
             files,
             "removed old files of the backup"
         );
-        return Ok(true);
     }
-    Ok(false)
+    Ok(())
 }
 
 /// Each kind of limit implies the other, for full backups that come at their interval.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use ferrod_archive::{Error, File, Generation};
 
 use super::Shared;
+use super::full::retention;
 use super::kinship::{self, Review};
 
 /// While no folder comes or goes, so many are read again for each `--backup-check-interval`.
@@ -19,6 +20,8 @@ pub(super) struct OwnLine {
     pub(super) turns: Vec<(Generation, u64)>,
     /// In order.
     pub(super) full: Vec<File>,
+    /// Retention may remove what ends before this entry, so that is no part of the window.
+    pub(super) kept_from: u64,
     pub(super) review: Review,
     valid_until: Duration,
 }
@@ -40,10 +43,10 @@ impl OwnLine {
             }
         }
         full.sort_by_key(|file| file.end);
-        Ok(OwnLine {
-            full,
-            ..self.clone()
-        })
+        match full == self.full {
+            true => Ok(self.clone()),
+            false => OwnLine::read(shared, own),
+        }
     }
 
     pub(super) fn read(shared: &Shared, own: Generation) -> Result<OwnLine, Error> {
@@ -61,10 +64,19 @@ impl OwnLine {
             false => 0,
         };
         let pause = (shared.settings.check_interval / FOLDERS_PER_INTERVAL).saturating_mul(others);
+        let full = descent.full_backups(own);
+        let expired = retention(&shared.settings)
+            .into_iter()
+            .flat_map(|retention| descent.expired(own, retention));
+        let kept_from = expired
+            .filter(|turn| turn.folder.number == own.number)
+            .map(|turn| turn.before)
+            .fold(0, u64::max);
         Ok(OwnLine {
             folders,
+            kept_from: kept_from.min(full.last().map_or(0, |file| file.end.index)),
             turns: descent.turns_of(own),
-            full: descent.full_backups(own),
+            full,
             review: kinship::review(shared, &descent, own)?,
             valid_until: shared.engine.clock.now().saturating_add(pause),
         })

@@ -25,10 +25,7 @@ enum Outcome {
     Written(File, u64),
     /// With the time at which the check began.
     Checked(Checked, SystemTime),
-    Read,
-    Tidied {
-        has_removed: bool,
-    },
+    Done,
     Found(Finding),
     Failed(Failure),
 }
@@ -41,8 +38,6 @@ pub(super) struct Upkeep {
     last_log: Option<File>,
     /// A full backup that has not been read back yet, and the last ticket that it answers.
     unread: Option<(File, u64)>,
-    /// Whether this member may have removed full backups since the last check.
-    has_tidied: bool,
 }
 
 impl Upkeep {
@@ -58,7 +53,6 @@ impl Upkeep {
             checked: Checked::default(),
             last_log: None,
             unread: None,
-            has_tidied: false,
         }
     }
 
@@ -203,12 +197,10 @@ impl Upkeep {
                     shared.requests.set_read(bytes);
                     is_wanted()
                 });
-                read.map_or_else(|error| Outcome::Found(error.into()), |()| Outcome::Read)
+                read.map_or_else(|error| Outcome::Found(error.into()), |()| Outcome::Done)
             }
             Task::Tidy => full::tidy(&shared, progress.generation)
-                .map_or_else(Outcome::Failed, |has_removed| Outcome::Tidied {
-                    has_removed,
-                }),
+                .map_or_else(Outcome::Failed, |()| Outcome::Done),
         })
     }
 
@@ -233,11 +225,7 @@ impl Upkeep {
                 progress.full = ends.map(|(oldest, newest)| (oldest.end, *newest));
                 self.on_checked(checked, began);
             }
-            Outcome::Read => self.on_done(task),
-            Outcome::Tidied { has_removed } => {
-                self.has_tidied |= has_removed;
-                self.on_done(task);
-            }
+            Outcome::Done => self.on_done(task),
             Outcome::Found(Finding::Defect(text)) => self.on_defect(&text, &progress),
             Outcome::Found(Finding::Unlisted(file)) => {
                 self.agenda.doubt();
@@ -251,13 +239,9 @@ impl Upkeep {
 
     fn on_checked(&mut self, checked: Checked, began: SystemTime) {
         // The rest of the window is whole, so there is nothing to repair.
-        if !std::mem::take(&mut self.has_tidied)
-            && let Some(lost) = self
-                .checked
-                .full
-                .iter()
-                .find(|file| !checked.full.contains(file))
-        {
+        let is_lost =
+            |file: &&File| file.end.index >= checked.line.kept_from && !checked.full.contains(file);
+        if let Some(lost) = self.checked.full.iter().find(is_lost) {
             self.shared.report.defect(&check::missing(*lost));
         }
         self.shared.report.other_lines(&checked.line.review.others);
@@ -282,9 +266,8 @@ impl Upkeep {
 
     fn on_failed(&mut self, task: Task, failure: Failure) {
         self.agenda.failed(task, self.now());
-        match task {
-            Task::Tidy => self.has_tidied = true,
-            _ => self.shared.requests.fail(failure.text()),
+        if task != Task::Tidy {
+            self.shared.requests.fail(failure.text());
         }
         self.shared.report.outcome(step(task), Some(failure));
     }

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use ferrod_harness::clock::poll;
 use ferrod_harness::member_files::files;
 use ferrod_harness::s3::Condition;
-use ferrod_harness::{Cluster, Program, run_test};
+use ferrod_harness::{Cluster, PATIENCE, Program, run_test};
 
 use super::bucket::{Bucket, KEY, output, reported_revision};
 use super::{Programs, Storage, put_noise, settle, wait_for_metric, wait_shipped};
@@ -15,6 +16,7 @@ use super::{Programs, Storage, put_noise, settle, wait_for_metric, wait_shipped}
 const OFTEN: &str = "--backup-check-interval=1s";
 const DEFECTS: &str = "ferrod_backup_defects_total";
 const ERROR: &str = "ferrod_backup_error";
+const START: &str = "ferrod_backup_window_start_revision";
 const END: &str = "ferrod_backup_window_end_revision";
 
 /// What happens to a file.
@@ -41,7 +43,7 @@ impl Damage {
 }
 
 /// The files in all folders `full` or `log`, by their names.
-fn files_of(bucket: &Bucket, kind: &str) -> Result<Vec<PathBuf>> {
+pub(super) fn files_of(bucket: &Bucket, kind: &str) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for cluster in files(&bucket.s3()?.directory(), "")? {
         let folders = files(&cluster, "")?.into_iter().map(|path| path.join(kind));
@@ -120,9 +122,37 @@ pub fn an_expired_full_backup_shortens_the_window(programs: Programs) -> Result<
         let revision = cluster.put(0, "key", "value").await?;
         output(programs.backup_now(&cluster, 0)).await?;
         Damage::Removed.strike(&files_of(&bucket, "full")?[0])?;
-        let start = "ferrod_backup_window_start_revision";
-        wait_for_metric(&cluster, start, |start| start == revision as f64).await?;
+        wait_for_metric(&cluster, START, |start| start == revision as f64).await?;
         wait_for_metric(&cluster, DEFECTS, |count| count == 1.0).await
+    })
+}
+
+/// A member restarts with a shorter interval. Retention then removes new files before old ones.
+///
+/// # Errors
+/// If the old moments are lost, or the hole after them counts as damage.
+pub fn a_shorter_interval_keeps_the_past(programs: Programs) -> Result<()> {
+    run_test(async |folder| {
+        let bucket = programs.bucket(Storage::S3, folder)?;
+        let mut cluster = programs
+            .start(&bucket, folder, 1, &[OFTEN, "--backup-keep=2"])
+            .await?;
+        let (early, _) = settle(&cluster).await?;
+        cluster.stop(0).await?;
+        cluster.configure(|_, setup| setup.flag("--backup-interval=1s"));
+        cluster.restart(0).await?;
+        let moved = poll(PATIENCE, async || {
+            settle(&cluster).await.ok()?;
+            let start = cluster.metric(0, START).await.ok()?;
+            (start > early as f64 + 1.0).then_some(())
+        });
+        moved.await.context("the window does not move")?;
+        cluster.wait_for_log(0, "removed old files").await?;
+        output(programs.backup_now(&cluster, 0)).await?;
+        ensure!(cluster.metric(0, DEFECTS).await? == 0.0);
+        cluster.stop(0).await?;
+        ensure!(bucket.verify(&[&format!("--to-revision={early}")]).await? == early);
+        Ok(())
     })
 }
 

@@ -2,12 +2,14 @@
 
 use std::path::Path;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
+use ferrod_harness::clock::poll;
 use ferrod_harness::member_files::files;
-use ferrod_harness::run_test;
 use ferrod_harness::s3::Condition;
+use ferrod_harness::{PATIENCE, run_test};
 
 use super::export::Export;
+use super::health::files_of;
 use super::{Programs, Storage, wait_for_metric, wait_shipped};
 
 const KEPT: usize = 2;
@@ -26,6 +28,7 @@ pub fn every_listed_revision_is_restored(programs: Programs) -> Result<()> {
             &format!("--backup-dir={}", directory.display()),
         ];
         let mut cluster = programs.start(&bucket, folder, 1, &flags).await?;
+        let first_log = files_of(&bucket, "log")?.remove(0);
         // Each round makes a log file. The window must leave the first ones behind.
         let (mut revision, mut rounds) = (1, 0);
         let start = "ferrod_backup_window_start_revision";
@@ -39,6 +42,8 @@ pub fn every_listed_revision_is_restored(programs: Programs) -> Result<()> {
         }
         let written = "ferrod_backup_last_success_timestamp_seconds";
         wait_for_metric(&cluster, written, |time| time > 0.0).await?;
+        let removed = poll(PATIENCE, async || (!first_log.exists()).then_some(()));
+        removed.await.context("the first log file stays")?;
         cluster.stop(0).await?;
 
         let windows = bucket.windows().await?;
@@ -51,15 +56,8 @@ pub fn every_listed_revision_is_restored(programs: Programs) -> Result<()> {
             kept.contains(&window.full_backups) && window.last_revision == revision,
             "{window:#?}"
         );
-        let (s3, uploads) = (bucket.s3()?, bucket.s3()?.requests().put);
-        let (full, log) = (
-            count(&s3.directory(), "full")?,
-            count(&s3.directory(), "log")?,
-        );
-        ensure!(
-            kept.contains(&full) && log < rounds,
-            "{full} full backups and {log} log files are left of {uploads} uploads in {rounds} rounds"
-        );
+        let full = files_of(&bucket, "full")?;
+        ensure!(kept.contains(&full.len()), "{full:#?} are left");
         for revision in window.first_revision..=window.last_revision {
             let file = folder.join(format!("{revision}.db"));
             let to_revision = format!("--to-revision={revision}");
@@ -93,7 +91,7 @@ pub fn a_failed_removal_is_repeated(programs: Programs) -> Result<()> {
 
         s3.set(Condition::Healthy)?;
         wait_for_metric(&cluster, ERROR, |errors| errors == 0.0).await?;
-        let full = count(&s3.directory(), "full")?;
+        let full = files_of(&bucket, "full")?.len();
         ensure!(full == 1, "{full} full backups are left");
         ensure!(bucket.verify(&[]).await? == revision);
         Ok(())
@@ -111,15 +109,4 @@ fn last_revision(file: &Path) -> Result<i64> {
         );
     }
     Ok(1 + history.len() as i64)
-}
-
-/// The number of files of one kind, in all clusters and generations.
-fn count(prefix: &Path, kind: &str) -> Result<usize> {
-    let mut count = 0;
-    for cluster in files(prefix, "")? {
-        for generation in files(&cluster, "")? {
-            count += files(&generation.join(kind), "")?.len();
-        }
-    }
-    Ok(count)
 }

@@ -57,6 +57,11 @@ fn an_expired_full_backup_shortens_the_window() {
 }
 
 #[test]
+fn a_shorter_interval_keeps_the_past() {
+    health::a_shorter_interval_keeps_the_past(programs()).unwrap();
+}
+
+#[test]
 fn a_key_is_dropped_too_early() {
     health::a_key_is_dropped_too_early(programs()).unwrap();
 }
