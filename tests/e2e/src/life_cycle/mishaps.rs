@@ -2,13 +2,15 @@
 //!
 //! A [`Script`] is played three times: on etcd, on ferrod, and on a mixed cluster. Each play is a
 //! process with a network of its own (`play.rs`), and reports an [`Outcome`]. `judge.rs` compares
-//! these. A new mishap needs a variant in `script.rs`, and an arm in `mishap.rs`.
+//! these. A new mishap needs a variant in `kind.rs`, and an arm in `mishap.rs`.
 
 mod alerts;
+mod bucket;
 mod clients;
 mod data;
 mod flags;
 mod judge;
+mod kind;
 mod mishap;
 mod outcome;
 mod play;
@@ -23,6 +25,7 @@ use anyhow::{Context, Result, ensure};
 use ferrod_harness::not_judged::NotJudged;
 use ferrod_harness::{Program, block_on};
 
+use bucket::Stranger;
 use outcome::{Outcome, Phases};
 use play::Play;
 use script::{Kind, Lineup, Members, Script};
@@ -39,6 +42,9 @@ pub struct Options {
     /// Plays each mishap and each change of a flag alone, in place of seeds
     #[arg(long)]
     each: bool,
+    /// Takes the mishaps of the continuous backup, for seeds and for --each
+    #[arg(long)]
+    bucket: bool,
     /// Plays this script in place of seeds, as a failure has printed it
     #[arg(long)]
     replay: Vec<Script>,
@@ -57,6 +63,9 @@ pub struct Options {
     /// The play for which this process was started
     #[arg(long, hide = true)]
     play: Option<String>,
+    /// The other cluster of a play, for which this process was started
+    #[arg(long, hide = true)]
+    stranger: Option<String>,
 }
 
 /// Plays the scripts, and prints a line for each.
@@ -68,6 +77,9 @@ pub fn run(options: &Options) -> Result<()> {
         let play: Play = serde_json::from_str(play)?;
         println!("{}", serde_json::to_string(&block_on(play.run())?)?);
         return Ok(());
+    }
+    if let Some(stranger) = &options.stranger {
+        return block_on(serde_json::from_str::<Stranger>(stranger)?.run());
     }
     let scripts = scripts(options);
     if options.list {
@@ -105,11 +117,17 @@ fn scripts(options: &Options) -> Vec<(String, Script)> {
             .collect()
     };
     let mut scripts: Vec<_> = if options.each {
-        numbered(Script::each_alone())
+        let mut scripts = Script::each_alone();
+        scripts.retain(|script| script.has_bucket() == options.bucket);
+        numbered(scripts)
     } else if options.replay.is_empty() {
+        let draw = match options.bucket {
+            true => Script::draw_with_bucket,
+            false => Script::draw,
+        };
         let seeds = options.seed..options.seed.saturating_add(options.seeds);
         seeds
-            .map(|seed| (format!("seed {seed}"), Script::draw(seed)))
+            .map(|seed| (format!("seed {seed}"), draw(seed)))
             .collect()
     } else {
         numbered(options.replay.clone())

@@ -68,9 +68,13 @@ impl Monitor {
         samples.collect()
     }
 
-    /// The alerts that fire now. `file` gets the input of promtool.
-    pub(super) fn firing(&self, file: &Path) -> Result<Vec<String>> {
-        let scrapes = self.scrapes.borrow();
+    /// The alerts that fire if the last scrape stays true for so long.
+    pub(super) fn firing_after(&self, time: Duration) -> Result<Vec<String>> {
+        let file = Path::new("alerts.json");
+        let mut scrapes = self.scrapes.borrow().clone();
+        let last = scrapes.last().cloned().unwrap_or_default();
+        let repeats = time.as_secs() / SCRAPE_INTERVAL.as_secs();
+        scrapes.extend(std::iter::repeat_n(last, repeats as usize));
         let names: BTreeSet<&String> = scrapes.iter().flat_map(Scrape::keys).collect();
         let series = names.into_iter().map(|name| {
             let values = scrapes

@@ -46,7 +46,7 @@ struct Case<'a> {
 fn without_directory(case: &Case<'_>) -> Members {
     let lost = case
         .script
-        .struck_by(&[Kind::Wipe, Kind::WipeRunning, Kind::Copy]);
+        .struck_by(&[Kind::Wipe, Kind::WipeRunning, Kind::Emptied, Kind::Copy]);
     match case.is_over {
         true => lost,
         false => lost.with(case.script.with_flag(&["data-dir", "wal-dir"])),
@@ -127,7 +127,7 @@ pub(super) fn faults(
     seen: &Outcome,
     etcd: &Outcome,
 ) -> Vec<String> {
-    let mut faults = Vec::new();
+    let mut faults = Vec::from_iter(seen.backup_faults.iter().cloned());
     if script.keeps_data() {
         let wrong = seen.wrong.iter();
         faults.extend(wrong.map(|(member, what)| format!("member {} {what}", member + 1)));

@@ -9,13 +9,14 @@ use anyhow::{Context, Result};
 use ferrod_harness::clock::poll;
 use ferrod_harness::member_files::member_dir;
 use ferrod_harness::programs::{restore, text, tool};
-use ferrod_harness::{Client, binaries, page_cache};
+use ferrod_harness::{Client, Program, binaries, page_cache};
 use ferrod_proto::etcdserverpb::{
     DefragmentRequest, MemberAddRequest, MemberRemoveRequest, MoveLeaderRequest, SnapshotRequest,
 };
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout};
 
+use super::bucket::{Backup, Running, SHORT_RETENTION, Stranger};
 use super::clients::{Clients, PAUSE, within_timeout};
 use super::data::{self, Readers, Requests};
 use super::script::{Deployment, Kind, Members, Mishap};
@@ -32,16 +33,25 @@ const LATE: Option<Duration> = Some(Duration::from_secs(3));
 pub(super) struct Mishaps<'a> {
     site: &'a Site,
     clients: &'a Clients,
+    /// `None` without mishaps of the bucket, and for etcd.
+    backup: Option<&'a Backup>,
+    strangers: Vec<Running>,
     readers: Option<Readers>,
     pub(super) requests: Requests,
     pub(super) lacks_flag: bool,
 }
 
 impl<'a> Mishaps<'a> {
-    pub(super) fn new(site: &'a Site, clients: &'a Clients) -> Mishaps<'a> {
+    pub(super) fn new(
+        site: &'a Site,
+        clients: &'a Clients,
+        backup: Option<&'a Backup>,
+    ) -> Mishaps<'a> {
         Mishaps {
             site,
             clients,
+            backup,
+            strangers: Vec::new(),
             readers: None,
             requests: Requests::default(),
             lacks_flag: false,
@@ -68,6 +78,7 @@ impl<'a> Mishaps<'a> {
     pub(super) async fn begin(&mut self, mishap: &Mishap) -> Result<()> {
         let (site, world, who) = (self.site, &self.site.world, mishap.who);
         let each = |act: &dyn Fn(usize) -> Result<()>| who.iter().try_for_each(act);
+        let in_bucket = |act: &dyn Fn(&Backup) -> Result<()>| self.backup.map_or(Ok(()), act);
         let restart_with_names = |delays| {
             world.delay_names(delays);
             site.kill(who);
@@ -106,10 +117,13 @@ impl<'a> Mishaps<'a> {
                 }
             }
             Kind::OldImage => {
-                self.set_image(who, Some(binaries::newest_release("ferrod")?))
-                    .await
+                let image = site
+                    .subject
+                    .clone()
+                    .binary(binaries::newest_release("ferrod")?);
+                self.set_image(who, Some(image)).await;
             }
-            Kind::EtcdImage => self.set_image(who, Some(binaries::etcd("etcd")?)).await,
+            Kind::EtcdImage => self.set_image(who, Some(Program::etcd()?)).await,
             Kind::Repeat => self.repeat_commands(self.serving(who).await).await?,
             Kind::Interrupt => self.interrupt_commands(who).await,
             Kind::Down => {
@@ -140,6 +154,32 @@ impl<'a> Mishaps<'a> {
             Kind::Churn => log(data::churn(self.serving(who).await).await),
             Kind::ManyRows => log(data::many_rows(self.serving(who).await, 20_000).await),
             Kind::MillionRows => log(data::many_rows(self.serving(who).await, 1_000_000).await),
+            Kind::MissingLog => in_bucket(&Backup::expire_log)?,
+            Kind::MissingFull => in_bucket(&Backup::remove_full_backups)?,
+            Kind::CutFull => in_bucket(&Backup::cut_full_backups)?,
+            Kind::ReplacedKey => {
+                in_bucket(&Backup::replace_key)?;
+                self.roll(who).await;
+            }
+            Kind::ForgottenKey => {
+                self.add_ferrod_flags(who, &["--backup-key-file="]);
+                self.roll(who).await;
+                self.move_leader(who.first()).await;
+            }
+            Kind::Drill | Kind::ForcedCopy | Kind::Twin => {
+                if let Some(backup) = self.backup {
+                    self.strangers
+                        .push(Stranger::start(site, backup, mishap).await?);
+                }
+            }
+            Kind::Emptied => {
+                self.add_ferrod_flags(who, &SHORT_RETENTION);
+                site.kill(who);
+                each(&|member| remove(&self.dir(member)))?;
+            }
+            Kind::SlowBucket | Kind::ThrottledBucket | Kind::HungRequests | Kind::BucketErrors => {
+                in_bucket(&|backup| backup.spoil_network(&site.script))?;
+            }
         }
         Ok(())
     }
@@ -150,8 +190,8 @@ impl<'a> Mishaps<'a> {
         let each = |act: &dyn Fn(usize) -> Result<()>| who.iter().try_for_each(act);
         match mishap.kind {
             Kind::WipeRunning => site.kill(who),
-            Kind::Flag => {
-                site.change(who, |machine| machine.flag = None);
+            Kind::Flag | Kind::ForgottenKey | Kind::Emptied => {
+                site.change(who, |machine| machine.flags.clear());
                 site.kill(who);
             }
             Kind::Scale => {
@@ -172,6 +212,10 @@ impl<'a> Mishaps<'a> {
             }
             Kind::ClockAhead | Kind::ClockBehind => each(&|member| world.set_clock(member, 0))?,
             Kind::StalledReader => self.readers = None,
+            Kind::Drill | Kind::ForcedCopy | Kind::Twin => self.strangers.clear(),
+            Kind::SlowBucket | Kind::ThrottledBucket | Kind::HungRequests | Kind::BucketErrors => {
+                self.backup.map_or(Ok(()), Backup::mend_network)?;
+            }
             _ => {}
         }
         Ok(())
@@ -186,10 +230,22 @@ impl<'a> Mishaps<'a> {
         }
         if !self.lacks_flag {
             self.site
-                .change(mishap.who, |machine| machine.flag = Some(flag.clone()));
+                .change(mishap.who, |machine| machine.flags.push(flag.clone()));
         }
         self.roll(mishap.who).await;
-        let target_id = self.site.ids[self.site.script.leader];
+        self.move_leader(self.site.script.leader).await;
+        self.requests.try_limits(member).await;
+        Ok(())
+    }
+
+    fn add_ferrod_flags(&self, who: Members, flags: &[&str]) {
+        self.site.change(who.among(self.site.ferrod()), |machine| {
+            machine.flags.extend(flags.iter().map(ToString::to_string));
+        });
+    }
+
+    async fn move_leader(&self, member: usize) {
+        let target_id = self.site.ids[member];
         for asked in self.site.script.all().iter() {
             let moved = within_timeout(async {
                 let mut maintenance = Client::connect(&endpoint(asked)).await?.maintenance();
@@ -199,13 +255,11 @@ impl<'a> Mishaps<'a> {
             });
             let _only_the_leader_agrees = moved.await;
         }
-        self.requests.try_limits(member).await;
-        Ok(())
     }
 
     /// An etcd member only restarts, as for another patch release.
-    async fn set_image(&self, who: Members, image: Option<PathBuf>) {
-        let ferrod = who.without(self.site.script.etcd(self.site.lineup));
+    async fn set_image(&self, who: Members, image: Option<Program>) {
+        let ferrod = who.among(self.site.ferrod());
         self.site
             .change(ferrod, |machine| machine.image.clone_from(&image));
         self.roll(who).await;
@@ -335,7 +389,7 @@ fn saved(mishap: &Mishap, member: usize) -> PathBuf {
 }
 
 /// Replaces a directory by a copy of another one, which an earlier mishap may have removed.
-fn replace(dir: &Path, by: &Path) -> Result<()> {
+pub(super) fn replace(dir: &Path, by: &Path) -> Result<()> {
     remove(dir)?;
     fs::create_dir_all(dir.parent().context("it has a parent")?)?;
     if by.exists() {

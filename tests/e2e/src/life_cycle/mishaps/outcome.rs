@@ -1,6 +1,6 @@
 //! What was seen in one play of a script.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -31,6 +31,8 @@ pub(super) struct Outcome {
     pub(super) panicked: Members,
     /// Whether etcd has ignored the flag of the script, because only ferrod has it.
     pub(super) lacks_flag: bool,
+    /// Where the continuous backup has not kept its promise.
+    pub(super) backup_faults: BTreeSet<String>,
     pub(super) outages: Vec<Outage>,
 }
 

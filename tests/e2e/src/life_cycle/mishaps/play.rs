@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::now;
-use ferrod_harness::{Client, PATIENCE};
+use ferrod_harness::{Client, PATIENCE, Program};
 use ferrod_proto::etcdserverpb::StatusRequest;
 use futures_util::future::{join_all, select_all};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
 use super::alerts::{self, Monitor, SCRAPE_INTERVAL};
+use super::bucket::{Audit, Backup};
 use super::clients::{Clients, PAUSE, within_timeout};
 use super::data::Requests;
 use super::judge;
@@ -66,8 +67,15 @@ impl Play {
     }
 
     pub(super) async fn run(&self) -> Result<Outcome> {
-        let site = Site::found(&self.script, self.lineup, &self.subject, &self.folder).await;
-        let site = site.context("found the cluster")?;
+        let has_backup = self.script.has_bucket() && self.lineup != Lineup::Etcd;
+        let backup = has_backup.then(|| Backup::new(&self.folder)).transpose()?;
+        let subject = Program::new(&self.subject);
+        let subject = match &backup {
+            Some(backup) => backup.program(subject),
+            None => subject,
+        };
+        let mut site = Site::new(&self.script, self.lineup, subject, &self.folder)?;
+        site.found().await.context("found the cluster")?;
         let leader = endpoint(self.script.leader);
         let mut model = Model::begin(&leader).await?;
         if !self.script.has(&[Kind::NoKeys]) {
@@ -76,6 +84,7 @@ impl Play {
         let day = Day {
             play: self,
             site,
+            backup,
             model,
             clients: Clients::new(&self.script, self.lineup),
             monitor: Monitor::new()?,
@@ -95,6 +104,7 @@ impl Play {
 struct Day<'a> {
     play: &'a Play,
     site: Site,
+    backup: Option<Backup>,
     /// What was written before the mishaps.
     model: Model,
     clients: Clients,
@@ -104,13 +114,17 @@ struct Day<'a> {
 impl Day<'_> {
     async fn live(&self) -> Result<Outcome> {
         let script = &self.play.script;
-        let mut mishaps = Mishaps::new(&self.site, &self.clients);
+        let mut mishaps = Mishaps::new(&self.site, &self.clients, self.backup.as_ref());
         let mut outcome = Outcome::default();
         let serving = self
             .serving(script.all(), PATIENCE, &mishaps.requests)
             .await;
         let errors = self.clients.errors.take();
         ensure!(serving == script.all(), "before any mishap: {errors:?}");
+        let mut audit = match &self.backup {
+            Some(backup) => Some(Audit::begin(&self.site, backup, &self.monitor).await?),
+            None => None,
+        };
         for mishap in &script.mishaps {
             mishaps.prepare(mishap).await?;
         }
@@ -122,6 +136,9 @@ impl Day<'_> {
                 .with_context(|| format!("begin {mishap}"))?;
         }
         self.observe(0, &mut mishaps.requests, &mut outcome).await?;
+        if let Some(audit) = &mut audit {
+            audit.check(outcome.serving[0], false).await?;
+        }
         for mishap in script.mishaps.iter().rev() {
             self.site.note(&format!("{mishap} ends"))?;
             mishaps
@@ -130,6 +147,9 @@ impl Day<'_> {
                 .with_context(|| format!("end {mishap}"))?;
         }
         self.observe(1, &mut mishaps.requests, &mut outcome).await?;
+        if let Some(audit) = &mut audit {
+            audit.check(outcome.serving[1], true).await?;
+        }
         let has_panicked = |member: &usize| {
             self.site
                 .setup(*member)
@@ -140,6 +160,7 @@ impl Day<'_> {
         Ok(Outcome {
             wrong: self.clients.wrong.take(),
             requests: mishaps.requests.answers,
+            backup_faults: audit.map(|audit| audit.faults).unwrap_or_default(),
             lacks_flag: mishaps.lacks_flag,
             panicked: script.machines().iter().filter(has_panicked).collect(),
             ..outcome
@@ -220,7 +241,7 @@ impl Day<'_> {
             }
             sleep(PAUSE).await;
         }
-        let alerts = self.monitor.firing(&self.play.folder.join("alerts.json"))?;
+        let alerts = self.monitor.firing_after(Duration::ZERO)?;
         let script = &self.play.script;
         let others = script
             .etcd(self.play.lineup)

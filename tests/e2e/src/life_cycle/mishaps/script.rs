@@ -9,110 +9,7 @@ use fastrand::Rng;
 use serde::{Deserialize, Serialize};
 
 use super::flags;
-
-/// What can go wrong. Overlapping mishaps begin in this order of their families: the operator, the
-/// world, the data.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
-pub(super) enum Kind {
-    /// Members restart with empty directories.
-    Wipe,
-    /// Directories are deleted under running members, which restart later.
-    WipeRunning,
-    /// Members get a copy of another one's directory.
-    Copy,
-    /// Members exchange their directories.
-    Swap,
-    /// Directories are set back to snapshots of their volumes.
-    Revert,
-    /// The same, but each member was restarted after its snapshot.
-    RevertOlder,
-    /// One flag of one member has another value, and clients try that member's limits.
-    Flag,
-    /// Two more members start without `member add`.
-    Scale,
-    /// Members run the newest release.
-    OldImage,
-    /// Members are started with etcd on whatever directory they have.
-    EtcdImage,
-    /// Each command of an operator is given twice.
-    Repeat,
-    /// Commands and starts are killed in the middle.
-    Interrupt,
-
-    /// Machines are off.
-    Down,
-    /// Each look-up takes seconds, and members restart.
-    LateNames,
-    /// The first of two name servers is dead, and members restart.
-    DeadNameServer,
-    /// No name resolves, and members restart.
-    NoNames,
-    /// Members can call, but cannot be called.
-    ClosedPort,
-    /// Members restart with nothing in the page cache, and sync slowly.
-    ColdDisk,
-    /// Other files take all space.
-    FullDisk,
-    /// Members stand still five sixths of the time, as under a limit of their container.
-    BusyProcessor,
-    /// The time of day jumps a year ahead.
-    ClockAhead,
-    /// The time of day jumps a year back.
-    ClockBehind,
-    /// A watcher and a backup are not read.
-    StalledReader,
-
-    /// The store never has a key: clients write leases.
-    NoKeys,
-    /// Keys, users and roles have the longest names that etcd takes.
-    LongNames,
-    /// Requests are as large and as deep as members take them.
-    EdgeRequests,
-    /// Twice the quota is written, with compactions that keep the store far below it.
-    Churn,
-    /// One compaction frees 20,000 rows.
-    ManyRows,
-    /// One compaction frees a million rows. That takes minutes, so no seed draws it.
-    MillionRows,
-}
-
-impl Kind {
-    /// These kinds and those between them, each as often as its weight.
-    fn family(first: Kind, last: Kind) -> Vec<Kind> {
-        let all = Kind::value_variants().iter().copied();
-        let family = all.filter(|kind| (first..=last).contains(kind));
-        family.flat_map(|kind| vec![kind; kind.weight()]).collect()
-    }
-
-    /// What clusters meet more often is drawn more often.
-    fn weight(self) -> usize {
-        match self {
-            Kind::Flag => 6,
-            Kind::Wipe | Kind::Down => 4,
-            Kind::Churn => 2,
-            _ => 1,
-        }
-    }
-
-    /// How many of three members it can strike.
-    fn counts(self) -> &'static [usize] {
-        match self {
-            Kind::Swap => &[2, 3],
-            Kind::Copy => &[1, 2],
-            Kind::Flag | Kind::Scale | Kind::Repeat => &[1],
-            _ if self >= Kind::StalledReader => &[1],
-            _ => &[1, 2, 3],
-        }
-    }
-
-    fn needs_names(self) -> bool {
-        matches!(self, Kind::LateNames | Kind::DeadNameServer | Kind::NoNames)
-    }
-
-    fn needs_peers(self) -> bool {
-        matches!(self, Kind::Copy | Kind::Swap | Kind::ClosedPort)
-    }
-}
+pub(super) use super::kind::Kind;
 
 /// Whose flags the members have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
@@ -123,6 +20,12 @@ pub(super) enum Deployment {
     StatefulSet,
     /// Names. All members list all, for ever.
     Systemd,
+}
+
+impl Deployment {
+    pub(super) fn token_flag(self) -> Option<&'static str> {
+        (self == Deployment::StatefulSet).then_some("--initial-cluster-token=store.default")
+    }
 }
 
 /// Which programs the members run.
@@ -217,6 +120,22 @@ impl Script {
         for family in rng.choose_multiple(families, count) {
             kinds.push(pick(rng, family));
         }
+        Script::of_kinds(rng, kinds)
+    }
+
+    /// One or two mishaps of the bucket, and often one that changes who ships, or its clock.
+    pub(super) fn draw_with_bucket(seed: u64) -> Script {
+        use Kind::{ClockAhead, ClockBehind, ColdDisk, Down};
+        let rng = &mut Rng::with_seed(seed);
+        let bucket = Kind::family(Kind::MissingLog, Kind::BucketErrors);
+        let mut kinds = vec![pick(rng, &bucket), pick(rng, &bucket)];
+        if rng.bool() {
+            kinds.push(pick(rng, &[Down, ColdDisk, ClockAhead, ClockBehind]));
+        }
+        Script::of_kinds(rng, kinds)
+    }
+
+    fn of_kinds(rng: &mut Rng, mut kinds: Vec<Kind>) -> Script {
         kinds.sort();
         kinds.dedup();
         let size = match kinds.iter().any(|kind| kind.needs_peers()) {
@@ -314,6 +233,11 @@ impl Script {
         self.struck_by(kinds).count() > 0
     }
 
+    /// Whether the ferrod members have a continuous backup.
+    pub(super) fn has_bucket(&self) -> bool {
+        self.mishaps.iter().any(|it| it.kind >= Kind::MissingLog)
+    }
+
     pub(super) fn struck_by(&self, kinds: &[Kind]) -> Members {
         self.struck(|mishap| kinds.contains(&mishap.kind))
     }
@@ -329,8 +253,8 @@ impl Script {
 
     /// Who runs, at some time, without data that it has acknowledged.
     pub(super) fn without_data(&self) -> Members {
-        use Kind::{Copy, Revert, RevertOlder, Swap, Wipe, WipeRunning};
-        let lost = self.struck_by(&[Wipe, WipeRunning, Copy, Revert, RevertOlder]);
+        use Kind::{Copy, Emptied, Revert, RevertOlder, Swap, Wipe, WipeRunning};
+        let lost = self.struck_by(&[Wipe, WipeRunning, Emptied, Copy, Revert, RevertOlder]);
         let lost = lost.with(self.with_flag(&["data-dir", "wal-dir"]));
         // A swap passes the loss on.
         let swapped = self.struck_by(&[Swap]);

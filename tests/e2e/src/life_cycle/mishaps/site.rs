@@ -5,12 +5,12 @@ use std::convert::Infallible;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use ferrod_harness::clock::{now, poll};
-use ferrod_harness::{Client, Cluster, PATIENCE, Program, Setup, binaries};
+use ferrod_harness::{Client, Cluster, PATIENCE, Program, Setup};
 use ferrod_proto::etcdserverpb::{MemberAddRequest, MemberPromoteRequest};
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -30,9 +30,9 @@ const GRACE: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(super) struct Machine {
     /// Another program than its first one.
-    pub(super) image: Option<PathBuf>,
-    /// A flag after its first ones.
-    pub(super) flag: Option<String>,
+    pub(super) image: Option<Program>,
+    /// Flags after its first ones.
+    pub(super) flags: Vec<String>,
     pub(super) launcher: Vec<OsString>,
     /// How many members its `--initial-cluster` lists.
     pub(super) listed: usize,
@@ -47,22 +47,22 @@ pub(super) struct Site {
     pub(super) lineup: Lineup,
     /// The IDs with which the members began.
     pub(super) ids: Vec<u64>,
-    subject: PathBuf,
+    pub(super) subject: Program,
     machines: RefCell<Vec<Machine>>,
     cluster: RefCell<Cluster>,
     pub(super) world: World,
 }
 
 impl Site {
-    /// Founds the cluster as its deployment does, and waits until it serves.
-    pub(super) async fn found(
+    /// No member runs yet.
+    pub(super) fn new(
         script: &Script,
         lineup: Lineup,
-        subject: &Path,
+        subject: Program,
         folder: &Path,
     ) -> Result<Site> {
         let count = script.machines().count();
-        let mut cluster = Cluster::new(subject, folder, count)?;
+        let mut cluster = Cluster::new(subject.clone(), folder, count)?;
         cluster.configure(|member, setup| {
             let (name, address) = (setup.name().to_owned(), world::address(member));
             let setup = setup.at(&name, address.to_string(), [CLIENT_PORT, PEER_PORT]);
@@ -81,28 +81,33 @@ impl Site {
             is_off: member >= script.size,
             ..Machine::default()
         };
-        let mut site = Site {
+        Ok(Site {
             script: script.clone(),
             lineup,
             ids: Vec::new(),
-            subject: subject.to_owned(),
+            subject,
             machines: RefCell::new((0..count).map(machine).collect()),
             cluster: RefCell::new(cluster),
             world: World::new(script, folder, &data_dirs)?,
-        };
+        })
+    }
+
+    /// Founds the cluster as its deployment does, and waits until it serves.
+    pub(super) async fn found(&mut self) -> Result<()> {
+        let script = self.script.clone();
         for member in script.all().iter() {
             match script.deployment {
-                Deployment::Kubeadm if member > 0 => site.join(member).await?,
-                _ => site.start(member)?,
+                Deployment::Kubeadm if member > 0 => self.join(member).await?,
+                _ => self.start(member)?,
             }
         }
-        let cluster = site.cluster.get_mut();
+        let cluster = self.cluster.get_mut();
         for member in script.all().iter() {
             cluster.wait_ready(member).await?;
-            site.ids.push(cluster.id(member).await?);
+            self.ids.push(cluster.id(member).await?);
         }
         cluster.move_leader(script.leader).await?;
-        Ok(site)
+        Ok(())
     }
 
     /// Adds a learner and promotes it. Like kubeadm, this asks until the cluster agrees.
@@ -172,13 +177,13 @@ impl Site {
         let machine = &self.machines.borrow()[member];
         let image = match &machine.image {
             Some(image) => image.clone(),
-            None if self.is_etcd(member) => binaries::etcd("etcd")?,
+            None if self.is_etcd(member) => Program::etcd()?,
             None => self.subject.clone(),
         };
         let listed: Vec<_> = (0..machine.listed)
             .map(|m| self.setup(m).name_and_url())
             .collect();
-        let mut program = Program::new(image)
+        let mut program = image
             .launcher(machine.launcher.clone())
             .flag(format!("--initial-cluster={}", listed.join(",")))
             .flag("--bcrypt-cost=4");
@@ -190,18 +195,22 @@ impl Site {
                     0 => "--initial-cluster-state=new",
                     _ => "--initial-cluster-state=existing",
                 }),
-            Deployment::StatefulSet => program.flag("--initial-cluster-token=store.default"),
-            Deployment::Systemd => program,
+            other => other.token_flag().into_iter().fold(program, Program::flag),
         };
         if self.script.has(&[Kind::Churn]) {
             program = program.flag(format!("--quota-backend-bytes={CHURN_QUOTA_BYTES}"));
         }
-        let program = machine.flag.iter().fold(program, Program::flag);
+        let program = machine.flags.iter().fold(program, Program::flag);
         Ok(self.world.with_clock(member, program))
     }
 
     pub(super) fn is_etcd(&self, member: usize) -> bool {
         self.script.etcd(self.lineup).has(member)
+    }
+
+    /// The members that run ferrod at first.
+    pub(super) fn ferrod(&self) -> Members {
+        self.script.all().without(self.script.etcd(self.lineup))
     }
 
     pub(super) fn setup(&self, member: usize) -> Setup {
