@@ -120,7 +120,7 @@ const MIXED: &[EndToEnd] = &[
 const MIXED_JUDGES: EndToEnd = ("judges of mixed versions", "judges");
 
 /// The parts whose one suite needs tools that the others do not.
-const WITH_TOOL: [(&str, &str, EndToEnd); 8] = [
+const WITH_TOOL: [(&str, &str, EndToEnd); 10] = [
     (
         "bucket-azurite",
         "azurite",
@@ -160,6 +160,16 @@ const WITH_TOOL: [(&str, &str, EndToEnd); 8] = [
             "mishaps together",
             "mishaps --seed=181 --seeds=180 --jobs=12",
         ),
+    ),
+    (
+        "mishaps-4",
+        "prometheus",
+        ("each mishap of the bucket", "mishaps --bucket --each --jobs=8"),
+    ),
+    (
+        "mishaps-5",
+        "prometheus",
+        ("mishaps of the bucket", "mishaps --bucket --seeds=100 --jobs=8"),
     ),
     ("v2", "etcd-3.4", ("beside etcd 3.4", "beside-v2 --seeds=8")),
 ];

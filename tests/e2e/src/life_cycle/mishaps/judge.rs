@@ -4,7 +4,7 @@ use super::outcome::{Outcome, PHASES, Phases};
 use super::script::{Kind, Lineup, Members, Script};
 
 /// The deliberate differences, by their rows in `docs/compatibility.md`, which has the reasons.
-const DIFFERENCES: [(&str, Difference); 5] = [
+const DIFFERENCES: [(&str, Difference); 6] = [
     (
         "A member has lost its directory",
         Difference::Absent(without_directory),
@@ -17,6 +17,7 @@ const DIFFERENCES: [(&str, Difference); 5] = [
         "etcd is started on ferrod's directory",
         Difference::Absent(with_etcd_image),
     ),
+    ("A disk is full", Difference::Absent(with_full_disk)),
     (
         "A very deep transaction",
         Difference::Refused("a transaction 1024 deep"),
@@ -73,6 +74,13 @@ fn with_etcd_image(case: &Case<'_>) -> Members {
     }
 }
 
+fn with_full_disk(case: &Case<'_>) -> Members {
+    match case.is_over {
+        true => Members::default(),
+        false => case.script.struck_by(&[Kind::FullDisk]),
+    }
+}
+
 /// The members that must serve, given what etcd has done.
 pub(super) fn expected(script: &Script, lineup: Lineup, etcd: &Outcome) -> Phases<Members> {
     let ferrod = script.all().without(script.etcd(lineup));
@@ -108,7 +116,9 @@ pub(super) fn expected(script: &Script, lineup: Lineup, etcd: &Outcome) -> Phase
 /// The expected members that do not serve. If only some members reach each other, an election decides
 /// which are left out, and so only their number counts.
 pub(super) fn missing(script: &Script, expected: Members, serving: Members) -> Members {
-    let is_enough = serving.among(script.all()).count() >= expected.count();
+    // Two members with each other's directories both serve only if the third one leads.
+    let is_enough = serving.among(script.all()).count() >= expected.count()
+        || script.has(&[Kind::Swap]) && script.is_majority(serving);
     match is_enough && script.has(&[Kind::Swap, Kind::ClosedPort]) {
         true => Members::default(),
         false => expected.without(serving),
