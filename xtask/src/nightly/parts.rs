@@ -164,12 +164,18 @@ const WITH_TOOL: [(&str, &str, EndToEnd); 10] = [
     (
         "mishaps-4",
         "prometheus",
-        ("each mishap of the bucket", "mishaps --bucket --each --jobs=8"),
+        (
+            "each mishap of the bucket",
+            "mishaps --bucket --each --jobs=8",
+        ),
     ),
     (
         "mishaps-5",
         "prometheus",
-        ("mishaps of the bucket", "mishaps --bucket --seeds=100 --jobs=8"),
+        (
+            "mishaps of the bucket",
+            "mishaps --bucket --seeds=100 --jobs=8",
+        ),
     ),
     ("v2", "etcd-3.4", ("beside etcd 3.4", "beside-v2 --seeds=8")),
 ];
