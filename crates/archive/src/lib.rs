@@ -50,18 +50,22 @@ mod refusal;
 mod retention;
 mod secrets;
 mod survey;
+mod target;
 #[cfg(test)]
 mod tests;
 mod time;
 mod turn;
+mod window;
 mod writer;
 
 pub use access::BucketAccess;
 pub use archive::{Archive, FetchedLog, FullReader, FullWriter};
-pub use catalog::{BackupWindow, Catalog};
+pub use catalog::Catalog;
 pub use error::{Cause, Error};
 pub use log_file::{LogRecord, RecordKind, RecordedState};
 pub use names::{File, FileKind, Generation, Moment};
-pub use plan::{RestorePlan, Target};
+pub use plan::RestorePlan;
 pub use retention::Retention;
+pub use target::Target;
 pub use time::parse_time;
+pub use window::BackupWindow;

@@ -1,48 +1,14 @@
 //! Chooses the files that restore a moment.
 
-use std::fmt;
 use std::ops::RangeInclusive;
 
-use jiff::Timestamp;
-
 use crate::archive::Archive;
-use crate::catalog::{self, BackupWindow};
 use crate::crossing;
 use crate::descent::{Descent, LineSelector};
 use crate::error::Error;
 use crate::names::{File, Generation, Moment};
-
-/// The moment to restore.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Target {
-    /// After the last entry.
-    Newest,
-    /// Right after the entry that made this revision.
-    Revision(i64),
-    /// Before the first entry that was applied after this time.
-    Time(Timestamp),
-}
-
-impl Target {
-    /// Whether a log that ends with this moment has the target, if it begins early enough.
-    pub(crate) fn is_reached_at(self, moment: Moment) -> bool {
-        match self {
-            Target::Newest => false,
-            Target::Revision(revision) => revision <= moment.revision,
-            Target::Time(time) => time <= moment.time,
-        }
-    }
-}
-
-impl fmt::Display for Target {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Target::Newest => f.write_str("the newest moment"),
-            Target::Revision(revision) => write!(f, "revision {revision}"),
-            Target::Time(time) => write!(f, "the time {time:.3}"),
-        }
-    }
-}
+use crate::target::Target;
+use crate::window::{self, BackupWindow};
 
 /// The files that restore a moment.
 #[derive(Debug, Clone)]
@@ -124,7 +90,7 @@ impl Archive {
         let mut logs =
             self.line_logs(descent, head, base.map_or(index, |it| it.end.index)..=index)?;
         logs.retain(|file| file.end.index <= index);
-        let windows = catalog::windows(head, base.as_slice(), &logs);
+        let windows = window::windows(head, base.as_slice(), &logs);
         let plan = descent.plan_among(head, Target::Newest, &windows)?;
         plan.ok_or_else(|| descent.outside(Target::Newest, Some(head), &[]))
     }
@@ -174,7 +140,7 @@ impl Descent {
         full: &[File],
         logs: &[File],
     ) -> Result<RestorePlan, Error> {
-        let windows = catalog::windows(head, full, logs);
+        let windows = window::windows(head, full, logs);
         if target == Target::Newest {
             self.check_end(head, windows.last(), logs)?;
         }

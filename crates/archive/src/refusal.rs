@@ -1,10 +1,10 @@
 //! Says why a moment cannot be restored, and what can.
 
-use crate::catalog::BackupWindow;
 use crate::descent::{Descent, Refusal};
 use crate::error::Error;
 use crate::names::{File, Generation, Moment};
-use crate::plan::Target;
+use crate::target::Target;
+use crate::window::BackupWindow;
 
 /// Limit of the windows that an error lists.
 const WINDOWS_SHOWN: usize = 5;

@@ -11,7 +11,7 @@ use crate::descent::{Ancestor, Descent, LineSelector};
 use crate::error::Error;
 use crate::names::{self, File, Generation, Object};
 use crate::origin::Beginning;
-use crate::plan::Target;
+use crate::target::Target;
 use crate::turn::Turn;
 
 /// After a restore, the cluster of its source has this long to show that it still runs.

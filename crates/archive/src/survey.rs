@@ -6,7 +6,7 @@ use crate::descent::{Descent, LineSelector, Refusal};
 use crate::error::Error;
 use crate::log_file::LogRecord;
 use crate::names::Generation;
-use crate::plan::Target;
+use crate::target::Target;
 use crate::turn::Turn;
 
 /// Limit of the folders that are read at a time.

@@ -10,17 +10,6 @@ use crate::replay::Replay;
 /// Limit of the turns that a standby remembers.
 const FOLLOWED_MAX: usize = 64;
 
-/// What a replay remembers from one look at the bucket to the next.
-#[derive(Debug, Default)]
-pub(crate) struct Following {
-    /// `None` if the line must be chosen again.
-    lookout: Option<Lookout>,
-    /// A sentence for each line of another cluster.
-    other_lines: Vec<String>,
-    /// A file that has led to a wrong state, and the error.
-    refused: Option<(File, Error)>,
-}
-
 impl Replay {
     /// Applies what was added to the backup. If the cluster has begun a new generation, or the log
     /// cannot be continued, it starts over from a newer full backup. At a fork, it stays with the

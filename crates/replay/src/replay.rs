@@ -12,8 +12,8 @@ use ferrod_mvcc::backend::Backend;
 use ferrod_snapshot::{Backup, Header};
 
 use crate::error::Error;
-use crate::follow::Following;
 use crate::left_out;
+use crate::lookout::Lookout;
 use crate::machine::{self, ApplyFault, Machine};
 use crate::source::ClusterBackup;
 
@@ -57,6 +57,17 @@ struct Start {
     header: Header,
     plan: RestorePlan,
     passed_over: Vec<ferrod_archive::Error>,
+}
+
+/// What a replay remembers from one look at the bucket to the next.
+#[derive(Debug, Default)]
+pub(crate) struct Following {
+    /// `None` if the line must be chosen again.
+    pub(crate) lookout: Option<Lookout>,
+    /// A sentence for each line of another cluster.
+    pub(crate) other_lines: Vec<String>,
+    /// A file that has led to a wrong state, and the error.
+    pub(crate) refused: Option<(File, Error)>,
 }
 
 impl Replay {

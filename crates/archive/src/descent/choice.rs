@@ -6,7 +6,7 @@ use super::{Ancestor, Descent, Line};
 use crate::crossing;
 use crate::names::{Generation, Moment};
 use crate::origin::Began;
-use crate::plan::Target;
+use crate::target::Target;
 
 /// What the caller knows about the line that it wants. By default, nothing.
 #[derive(Debug, Clone, Default)]

@@ -4,7 +4,7 @@ use super::{Descent, LineSelector};
 use crate::crossing::is_well_after;
 use crate::names::{Generation, Moment};
 use crate::origin::Position;
-use crate::plan::Target;
+use crate::target::Target;
 
 impl Descent {
     /// The last turn of the cluster that remembers these starts of its members. A member that writes
