@@ -5,7 +5,7 @@ use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
-use ferrod_env::files::{OwnerOnly as _, sync_dir};
+use ferrod_env::files::{OwnerOnly as _, keep_owner, sync_dir};
 use parking_lot::Mutex;
 
 /// A file that appears with [`StagedFile::commit`]. Dropping it before removes it.
@@ -18,8 +18,25 @@ pub(crate) struct StagedFile {
 }
 
 impl StagedFile {
-    pub(super) fn create(path: PathBuf) -> io::Result<StagedFile> {
+    /// What root adds to the folders of a member, such as with `backup retire`, belongs to that member.
+    /// The owner of `dir` gets nothing, because that may be somebody else.
+    pub(super) fn create(dir: &Path, name: &str) -> io::Result<StagedFile> {
+        let path = dir.join(name);
+        let first_missing = parent(&path)
+            .ancestors()
+            .take_while(|it| !it.is_dir())
+            .last();
         create_folder(parent(&path))?;
+        let file = StagedFile::open(path.clone())?;
+        let added = first_missing.unwrap_or(file.staged.as_path());
+        if !dir.starts_with(parent(added)) {
+            // Some mounts give all files one owner, and refuse this.
+            let _refused = keep_owner(parent(added), added);
+        }
+        Ok(file)
+    }
+
+    fn open(path: PathBuf) -> io::Result<StagedFile> {
         let mut number = 1_u64;
         loop {
             let mut staged = path.clone().into_os_string();

@@ -83,9 +83,9 @@ impl Store {
                 }
             },
             Store::Directory(_, dir) => {
-                let path = dir.join(name);
+                let (dir, name) = (dir.clone(), name.to_owned());
                 let write = move || {
-                    let file = StagedFile::create(path)?;
+                    let file = StagedFile::create(&dir, &name)?;
                     file.write_at(0, &content)?;
                     file.commit()
                 };
@@ -106,8 +106,8 @@ impl Store {
                 })
             }
             Store::Directory(_, dir) => {
-                let path = dir.join(name);
-                let file = on_disk(|| StagedFile::create(path)).await?;
+                let (dir, name) = (dir.clone(), name.to_owned());
+                let file = on_disk(move || StagedFile::create(&dir, &name)).await?;
                 Ok(Multipart::File(Arc::new(file)))
             }
         }

@@ -193,3 +193,24 @@ fn a_setting_that_cannot_work_is_refused_by_name() {
         assert!(refused.contains(&name[3..]), "{refused}");
     }
 }
+
+#[cfg(unix)]
+#[test]
+fn what_root_adds_to_the_folder_of_a_member_belongs_to_that_member() {
+    use std::os::unix::fs::{MetadataExt as _, chown};
+    let dir = tempfile::tempdir().unwrap();
+    let owner = |name: &str| dir.path().join(name).metadata().unwrap().uid();
+    std::fs::create_dir(dir.path().join("member")).unwrap();
+    let user = owner("member");
+    // For other users than root, all files have the same owner.
+    let _refused = chown(dir.path().join("member"), Some(1234), None);
+    let _refused = chown(dir.path(), Some(1235), None);
+    for name in ["member/end/1", "member/end/2", "own/1"] {
+        let file = directory::StagedFile::create(dir.path(), name).unwrap();
+        file.commit().unwrap();
+    }
+    for name in ["member/end", "member/end/1", "member/end/2"] {
+        assert_eq!(owner(name), owner("member"), "{name}");
+    }
+    assert_eq!(owner("own/1"), user);
+}
