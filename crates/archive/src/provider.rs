@@ -53,7 +53,19 @@ pub(crate) fn connect(access: &BucketAccess, creates: bool) -> Result<Store, Err
     }
     let prefix = Path::from_url_path(url.path()).map_err(refuse);
     match url.scheme() {
-        "s3" => s3::connect(access, bucket?, &prefix?),
+        "s3" => {
+            let (bucket, prefix) = (bucket?, prefix?);
+            match s3::connect(access, bucket, &prefix) {
+                // The variable may be meant for other programs, and must not stop a member. If the
+                // bucket needs these CAs, the first upload reports its certificate.
+                Err(_) if creates && access.variables.contains_key("AWS_CA_BUNDLE") => {
+                    let mut access = access.clone();
+                    access.variables.remove("AWS_CA_BUNDLE");
+                    s3::connect(&access, bucket, &prefix)
+                }
+                outcome => outcome,
+            }
+        }
         "gs" => google::connect(access, bucket?, &prefix?),
         "az" => azure::connect(access, bucket?, &prefix?),
         _ => Err(refuse(format!("the URL of a backup must be {FORMS}"))),

@@ -214,3 +214,13 @@ fn what_root_adds_to_the_folder_of_a_member_belongs_to_that_member() {
     }
     assert_eq!(owner("own/1"), user);
 }
+
+#[test]
+fn an_unusable_bundle_of_cas_does_not_stop_a_member() {
+    let bundle = ("AWS_CA_BUNDLE", "missing.pem");
+    let mut access = access("s3://b", &[S3_KEYS[0], S3_KEYS[1], bundle]);
+    access.endpoint = Some("https://127.0.0.1:1".to_owned());
+    assert!(connect(&access, true).is_ok());
+    access.ca_file = Some(bundle.1.into());
+    assert!(connect(&access, true).is_err());
+}
