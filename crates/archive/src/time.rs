@@ -8,6 +8,7 @@ mod fields;
 mod tests;
 mod zone;
 
+use jiff::fmt::rfc2822;
 use jiff::{Span, SpanRelativeTo, Timestamp, Zoned};
 
 use crate::error::Error;
@@ -25,7 +26,8 @@ pub fn parse_time(text: &str, now: &Zoned) -> Result<Timestamp, Error> {
     }
     let time = TimeFields::split(&words)
         .ok_or(Unclear::Form)
-        .and_then(|fields| fields.timestamp(now));
+        .and_then(|fields| fields.timestamp(now))
+        .or_else(|cause| by_standard(&words).ok_or(cause));
     time.map_err(|cause| Error::Settings(format!("{text:?} {cause}")))
 }
 
@@ -52,6 +54,17 @@ enum Unclear {
         "is not exactly one moment in its time zone, whose clocks changed then: add the offset, such as +01:00"
     )]
     ClockChange,
+}
+
+/// The rarer forms of ISO 8601 and RFC 2822, if their offset is beyond doubt: `14-05` has none, and
+/// RFC 2822 takes an unknown name for UTC.
+fn by_standard(text: &str) -> Option<Timestamp> {
+    let bare = text.split(['[', '(']).next()?.trim_end();
+    if bare.rsplit(' ').next()?.starts_with(['+', '-']) {
+        return rfc2822::parse(text).ok().map(|time| time.timestamp());
+    }
+    let has_offset = bare.contains(['Z', 'z', '+']) || bare.matches(':').count() > 2;
+    text.parse::<Timestamp>().ok().filter(|_| has_offset)
 }
 
 /// `@1798463100`, or ten digits alone.

@@ -46,7 +46,7 @@ impl<'t> WrittenZone<'t> {
             [word, name] => {
                 let given = offset(word)?;
                 let is_abbreviation = (3..=5).contains(&name.len())
-                    && name.bytes().all(|byte| byte.is_ascii_uppercase());
+                    && name.bytes().all(|byte| byte.is_ascii_alphabetic());
                 let repeats = offset(name).map_or(is_abbreviation || name.contains('/'), |named| {
                     named == given
                 });
