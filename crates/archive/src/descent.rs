@@ -12,6 +12,7 @@
 //! the entries are compared. Then the longer turn *absorbs* the shorter one.
 
 mod choice;
+mod standby;
 mod successor;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -423,6 +423,8 @@ fn no_file_and_no_completed_directory_is_replaced() {
     backup.run("restore", &[&dir]).unwrap();
     let refusal = backup.run("restore", &[&dir, "--follow"]).unwrap_err();
     assert_has(&refusal, &["not empty", "cannot follow again"]);
+    let pinned = backup.run("restore", &[&dir, "--follow", "--generation=1"]);
+    assert_has(&pinned.unwrap_err(), &["give only --branch"]);
 }
 
 #[test]

@@ -102,7 +102,7 @@ impl Replay {
         let plan = self.source.archive.plan_line(descent, head, Target::Newest);
         let end = descent.log_end(head).moment;
         let is_set_back =
-            end.revision < self.moment().revision && descent.descends(head, self.head);
+            end.revision < self.moment().revision && descent.supersedes(head, self.head);
         let refusal = match plan {
             Ok(plan) if !is_set_back => return Ok(plan),
             Ok(_) => ferrod_archive::Error::Moment(format!(
@@ -113,7 +113,7 @@ impl Replay {
             Err(error) => error,
         };
         // Until the new generation can be used, the old one has the newest state.
-        if descent.descends(head, self.head) {
+        if descent.supersedes(head, self.head) {
             self.go_on(descent, descent.head_after(self.head))?;
         }
         Err(refusal.into())

@@ -1,6 +1,6 @@
 //! Chooses the line for every reader, and for retention.
 
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Reverse;
 
 use super::{Ancestor, Descent, Line};
 use crate::crossing;
@@ -52,7 +52,6 @@ pub(crate) enum Refusal {
 
 const SEVERAL: &str = "several clusters with one ID have written to this URL";
 const NOT_OWN: &str = "the running cluster has written none of the backups at this URL";
-const NOT_FOLLOWED: &str = "no backup at this URL continues the one that was followed";
 
 impl Descent {
     /// The head of the line that has the moment. All clusters that may be meant must agree on it.
@@ -90,34 +89,25 @@ impl Descent {
     }
 
     fn candidates(&self, selector: &LineSelector) -> Result<Vec<Generation>, Refusal> {
-        let mut heads = match selector.is_explicit() {
-            true => self.named(selector)?,
-            false => self.tips(),
-        };
-        let mut keep = |reason, fits: &dyn Fn(Generation) -> bool| {
-            if !heads.is_empty() && !heads.iter().any(|head| fits(*head)) {
-                return Err(Refusal::Uncertain(reason, heads.clone()));
-            }
-            heads.retain(|head| fits(*head));
-            Ok(())
-        };
-        if !selector.is_explicit() && !selector.writers.is_empty() {
-            if let Some(own) = self.last_turn_of(&selector.writers) {
-                return Ok(vec![own]);
-            }
-            keep(NOT_OWN, &|head| self.turns[&head].origin.is_none())?;
-        }
         let is_following = !selector.followed.is_empty();
-        if !selector.is_explicit() && is_following {
-            keep(NOT_FOLLOWED, &|head| {
-                self.is_related(head, &selector.followed)
-            })?;
-        }
+        let goes_on = is_following && selector.generation.is_none();
+        let is_named = selector.is_explicit() && !goes_on;
+        let mut heads = if goes_on {
+            self.for_standby(selector)?
+        } else if is_named {
+            self.named(selector)?
+        } else if selector.writers.is_empty() {
+            self.tips()
+        } else if let Some(own) = self.last_turn_of(&selector.writers) {
+            return Ok(vec![own]);
+        } else {
+            self.tips_that(NOT_OWN, |tip| !self.is_recorded(tip))?
+        };
         // A branch that a restore has continued must not lose its generation to the other one.
         let active = self.active_tips();
         let counts = |head: &Generation| {
             !self.is_retired(*head)
-                || selector.is_explicit() && active.iter().any(|tip| self.descends(*tip, *head))
+                || is_named && active.iter().any(|tip| self.descends(*tip, *head))
         };
         if heads.iter().any(counts) {
             heads.retain(counts);
@@ -130,7 +120,21 @@ impl Descent {
         Ok(original.map_or(heads, |head| vec![head]))
     }
 
-    fn named(&self, selector: &LineSelector) -> Result<Vec<Generation>, Refusal> {
+    /// The tips that fit. If there are only others, it refuses for this reason.
+    pub(super) fn tips_that(
+        &self,
+        reason: &'static str,
+        fits: impl Fn(Generation) -> bool,
+    ) -> Result<Vec<Generation>, Refusal> {
+        let (fitting, others): (Vec<_>, Vec<_>) =
+            self.tips().into_iter().partition(|tip| fits(*tip));
+        match fitting.is_empty() && !others.is_empty() {
+            true => Err(Refusal::Uncertain(reason, others)),
+            false => Ok(fitting),
+        }
+    }
+
+    pub(super) fn named(&self, selector: &LineSelector) -> Result<Vec<Generation>, Refusal> {
         let mut heads = self.heads();
         if let Some(number) = selector.generation {
             heads.retain(|head| head.number == number);
@@ -198,43 +202,11 @@ impl Descent {
     }
 
     /// The last moment that two lines have in common, and its turn.
-    fn last_shared(&self, one: &Line, other: &Line) -> Option<(Moment, Generation)> {
+    pub(super) fn last_shared(&self, one: &Line, other: &Line) -> Option<(Moment, Generation)> {
         let shared = one.iter().filter_map(|(folder, until)| {
             let until = *until.min(other.get(folder)?);
             Some((self.turns[folder].end().min(until), *folder))
         });
         shared.max_by_key(|(end, folder)| (folder.number, end.index, self.rank(*folder)))
-    }
-
-    /// A parent counts even if its files are gone.
-    fn is_related(&self, head: Generation, followed: &[Generation]) -> bool {
-        self.past(head).iter().any(|ancestor| {
-            let parent = self.beginning(ancestor.head).parent;
-            let follows = ancestor
-                .line
-                .keys()
-                .filter_map(|it| self.turns[it].follows());
-            let named = follows.chain(parent).map(|it| it.folder);
-            (named.chain(ancestor.line.keys().copied())).any(|it| followed.contains(&it))
-        })
-    }
-
-    /// Which of two branches is the original: the one that no restore has begun, or on which the
-    /// writer from before the fork has gone on.
-    fn seniority(&self, one: Generation, other: Generation) -> Ordering {
-        let pasts = [one, other].map(|head| self.ancestors(head));
-        let [ones, others]: [Line; 2] =
-            (pasts.each_ref()).map(|past| past.iter().flat_map(|it| it.line.clone()).collect());
-        let fork = self.last_shared(&ones, &others).map(|(_, folder)| folder);
-        let score = |past: &[Ancestor], own: &Line, foreign: &Line| {
-            let beginnings = past.iter().map(|it| self.beginning(it.head));
-            let breaks = beginnings.filter(|it| it.parent.is_some() && !it.how.is_same_cluster());
-            let writer = fork.and_then(|fork| self.turns[&fork].writer());
-            let mut later = own.keys().filter(|it| !foreign.contains_key(it));
-            let has_writer = writer.is_some() && later.any(|it| self.turns[it].writer() == writer);
-            let until = fork.map(|fork| own[&fork].index);
-            (Reverse(breaks.count()), has_writer, until)
-        };
-        score(&pasts[0], &ones, &others).cmp(&score(&pasts[1], &others, &ones))
     }
 }

@@ -322,6 +322,59 @@ fn a_drill_neither_replaces_nor_removes_a_cluster_that_goes_on() {
 }
 
 #[test]
+fn a_standby_takes_neither_of_two_restores_for_the_original() {
+    let (story, old) = Story::new();
+    let mut real = story.begin(2, Began::Restore, old.at(5), 20);
+    let drill = story.begin(3, Began::Restore, old.at(10), 30);
+    real.log("real", 21..=40);
+    assert_eq!(
+        (story.for_standby(&old), story.for_standby(&real)),
+        (None, Some(2))
+    );
+    story.archive.retire(drill.at(30).unwrap()).unwrap();
+    assert_eq!(story.for_standby(&old), Some(2));
+    assert!(!story.descent().supersedes(real.folder, drill.folder));
+}
+
+#[test]
+fn a_standby_leaves_a_retired_line_only_for_a_later_restore() {
+    let (story, old) = Story::new();
+    let first = story.begin(2, Began::Restore, old.at(8), 20);
+    let second = story.begin(3, Began::Restore, old.at(5), 30);
+    assert_eq!(story.for_standby(&first), Some(3));
+    assert!(story.descent().supersedes(second.folder, first.folder));
+    let from_file = story.begin(4, Began::Restore, None, 40);
+    assert_eq!(story.for_standby(&second), Some(3));
+    story.archive.retire(second.at(30).unwrap()).unwrap();
+    assert_eq!(story.for_standby(&second), Some(4));
+    story.begin(5, Began::Nothing, None, 50);
+    story.archive.retire(from_file.at(40).unwrap()).unwrap();
+    assert_eq!(story.for_standby(&from_file), None);
+}
+
+#[test]
+fn a_standby_of_a_branch_outlasts_a_gap_and_retention() {
+    let (story, old) = Story::new();
+    story.begin(2, Began::Nothing, None, 5);
+    let chosen = |branch, last: &Writer| {
+        let selector = LineSelector {
+            branch: Some(branch),
+            followed: vec![last.folder],
+            ..LineSelector::default()
+        };
+        story.chosen(&selector, Target::Newest)
+    };
+    let mut real = story.begin(3, Began::Gap, old.at(10), 20);
+    assert_eq!((chosen(1, &old), chosen(2, &old)), (Some(3), Some(2)));
+    real.log("real", 21..=30);
+    story.full(real.folder, &[30]);
+    assert_eq!(story.tidied(&real, 1), [(5, 5), (30, 30)]);
+    assert_eq!(chosen(1, &real), Some(3));
+    story.begin(4, Began::Restore, real.at(30), 40);
+    assert_eq!(chosen(3, &real), Some(4));
+}
+
+#[test]
 fn a_restore_does_not_retire_a_twin() {
     let (story, real) = Story::new();
     story.begin(2, Began::Nothing, None, 5);

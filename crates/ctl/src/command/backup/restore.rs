@@ -25,6 +25,11 @@ pub(super) fn run(args: &BackupRestore, terminal: &mut Terminal<'_>) -> Result<(
             "--follow restores the newest moment: leave out --to-revision and --to-time",
         ));
     }
+    if args.follow && args.moment.generation.is_some() {
+        terminal.complain(format_args!(
+            "Warning: with --generation, a standby falls behind at the next gap or repair; to follow the cluster, give only --branch\n"
+        ))?;
+    }
     let member = NewMember::new(&args.member)?;
     let mut reading = Reading::new(&text(url), &args.bucket, &args.moment)?;
     let signals = Signals::watch(reading.archive.clone(), args.follow.into())?;
