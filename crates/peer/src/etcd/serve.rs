@@ -43,10 +43,7 @@ pub(crate) async fn stream(
     let lane = Lane::ALL.into_iter().find(is_path_of);
     let lane = lane.ok_or_else(|| reply::text(StatusCode::NOT_FOUND, "invalid path\n"))?;
     if headers::id(headers, &TO) != Some(context.local.0) {
-        return Err(reply::text(
-            StatusCode::PRECONDITION_FAILED,
-            "to field mismatch\n",
-        ));
+        return Err(for_another_member());
     }
     let stream = OutgoingStream::open(context.clone(), peer, lane);
     let frames = futures_util::stream::unfold(stream, |mut stream| async move {
@@ -54,6 +51,10 @@ pub(crate) async fn stream(
         Some((Ok::<_, Infallible>(frame), stream))
     });
     Ok(Response::new(Body::new(StreamBody::new(frames))))
+}
+
+fn for_another_member() -> Reply {
+    reply::text(StatusCode::PRECONDITION_FAILED, "to field mismatch\n")
 }
 
 /// A stream that an etcd reads. It is dropped with its connection.
@@ -128,6 +129,10 @@ pub(crate) async fn post(
         .inc_by(body.len() as u64);
     let message = Message::read(body).and_then(|message| message.received(peer.id));
     if let Some(message) = message.map_err(|error| refuse(error.to_string()))? {
+        // An etcd posts to whoever has the URL. That is no fault for which to close its streams.
+        if message.to != context.local {
+            return Err(for_another_member());
+        }
         let lane = Lane::of(&message.body);
         context.deliver_from_etcd(&peer, lane, vec![message]).await;
     }

@@ -46,6 +46,16 @@ pub fn is_refused(binary: &Path) -> Result<()> {
         ] {
             refused(caller.ask("POST", "/raft", &body).await?, 400, "")?;
         }
+        // A heartbeat for another member, as after a swap of directories.
+        let mut heartbeat = Vec::new();
+        for (field, number) in [(1, 8), (2, voters[1]), (3, caller.from), (4, 2)] {
+            uint64::encode(field, &number, &mut heartbeat);
+        }
+        refused(
+            caller.ask("POST", "/raft", &heartbeat).await?,
+            412,
+            "to field mismatch",
+        )?;
         bad_snapshots(&cluster, &caller, &voters, folder).await?;
         bad_streams(cluster.setup(2), caller.cluster).await?;
 
