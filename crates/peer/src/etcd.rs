@@ -24,8 +24,14 @@ mod serve;
 use std::time::Duration;
 
 use ferrod_config::MemberUrl;
+use ferrod_config::ids::ClusterId;
+use ferrod_node::MemberId;
+use ferrod_store::Member;
+use http::{Method, StatusCode};
+use tonic::body::Body;
 
 use super::encryption::PeerDialer;
+use super::lane::Lane;
 pub use frames::{EtcdStream, FrameDecoder};
 pub(crate) use hash_page::hash_page;
 pub(crate) use headers::{caller, from_member, named};
@@ -53,5 +59,31 @@ impl PeerDialer {
         let requesting = self.get(url, STREAM_OF_NO_MEMBER);
         let answer = tokio::time::timeout(timeout, requesting).await.ok()?.ok()?;
         headers::version_of_etcd(answer.headers()).map(str::to_owned)
+    }
+
+    /// Whether the etcd at a URL is this very member. `None` if no etcd tells.
+    ///
+    /// An etcd has a stream for each member that it lists, except itself. The request names no
+    /// receiver, so it is refused before it could replace a stream that is in use.
+    pub(crate) async fn is_etcd_member_at(
+        &self,
+        cluster: ClusterId,
+        member: MemberId,
+        url: &str,
+        timeout: Duration,
+    ) -> Option<bool> {
+        let url = MemberUrl::parse(url).ok()?;
+        let path = format!("{}{member}", EtcdStream::of(Lane::Urgent).path());
+        let request = headers::in_cluster(cluster, Method::GET, &url, &path);
+        let request = request.body(Body::empty()).ok()?;
+        let mut connection = self.connect_http1(&url).await.ok()?;
+        let response = connection.send_request(request).await.ok()?;
+        headers::version_of_etcd(response.headers())?;
+        if response.status() != StatusCode::NOT_FOUND {
+            return Some(false);
+        }
+        let page = self.page(&url, "/members", timeout).await.ok()?;
+        let listed: Vec<Member> = serde_json::from_slice(&page.body).ok()?;
+        Some(listed.iter().any(|listed| listed.id == member.0))
     }
 }

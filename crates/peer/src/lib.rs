@@ -59,6 +59,7 @@ mod link_error;
 mod member_address;
 mod newcomer;
 mod objection;
+mod occupant;
 mod other_cluster;
 mod outbox;
 mod pages;

@@ -111,15 +111,14 @@ impl PeerDialer {
     }
 
     /// Whether this very member answers at a URL. It is sent an empty request, which it finds invalid,
-    /// while any other member refuses it as not its own.
-    #[doc(hidden)]
-    pub async fn is_member_at(
+    /// while any other member refuses it as not its own. `None` if no ferrod tells.
+    pub(crate) async fn is_ferrod_member_at(
         &self,
         cluster: ClusterId,
         member: MemberId,
         url: &str,
         timeout: Duration,
-    ) -> bool {
+    ) -> Option<bool> {
         let request = PeerRequest {
             cluster: cluster.0,
             to: member.0,
@@ -133,7 +132,11 @@ impl PeerDialer {
             .await
         };
         let answer = tokio::time::timeout(timeout, calling).await;
-        matches!(answer, Ok(Err(status)) if status.code() == tonic::Code::InvalidArgument)
+        match answer.ok()?.err()?.code() {
+            tonic::Code::InvalidArgument => Some(true),
+            tonic::Code::FailedPrecondition => Some(false),
+            _ => None,
+        }
     }
 
     async fn request_within(

@@ -3,6 +3,8 @@
 //!
 //! Other members may also be recovering and wait for this one. So it answers their question with
 //! this state. All other calls are refused, and the callers try again later.
+//!
+//! A member that checks whether its directory is a copy refuses that question too.
 
 use std::sync::Arc;
 
@@ -36,11 +38,25 @@ const WHY: &str = "this member is recovering and waits for the others";
 /// Call this only while no part of the member runs that could vote, and after its recovery marker
 /// is on disk.
 pub async fn wait(listener: Acceptor, handshakes: Option<Arc<PeerHandshakes>>, identity: Identity) {
-    let calls = PeerServer::new(WaitingService { identity });
-    let page = |_| async {
-        reply::text(StatusCode::SERVICE_UNAVAILABLE, format!("{WHY}\n")).map(Body::new)
+    let service = WaitingService {
+        identity,
+        is_recovering: true,
     };
-    serve(listener, handshakes, thread::answer_by(calls, page)).await;
+    serve(listener, handshakes, service.into_handler()).await;
+}
+
+/// Like [`wait`], for a member that may be a copy. Callers only learn who it is not.
+#[doc(hidden)]
+pub async fn wait_undecided(
+    listener: Acceptor,
+    handshakes: Option<Arc<PeerHandshakes>>,
+    identity: Identity,
+) {
+    let service = WaitingService {
+        identity,
+        is_recovering: false,
+    };
+    serve(listener, handshakes, service.into_handler()).await;
 }
 
 /// Serves the peer port of a member without a log, until the future is dropped or the socket fails.
@@ -68,8 +84,26 @@ pub(crate) async fn serve(
 
 #[derive(Debug, Clone)]
 struct WaitingService {
-    /// The member that has lost its log.
+    /// The member that waits.
     identity: Identity,
+    is_recovering: bool,
+}
+
+impl WaitingService {
+    fn why(&self) -> &'static str {
+        match self.is_recovering {
+            true => WHY,
+            false => "this member checks whether its directory is a copy",
+        }
+    }
+
+    fn into_handler(self) -> Arc<thread::PeerRequestHandler> {
+        let why = self.why();
+        let page = move |_| async move {
+            reply::text(StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")).map(Body::new)
+        };
+        thread::answer_by(PeerServer::new(self), page)
+    }
 }
 
 #[tonic::async_trait]
@@ -82,29 +116,31 @@ impl Peer for WaitingService {
         let Identity { cluster, member } = self.identity;
         let content = content_for(request.into_inner(), cluster, member)?;
         match content {
-            Some(peer_request::Content::Recover(_)) => Ok(Response::new(PeerResponse {
-                content: Some(peer_response::Content::AlsoRecovering(AlsoRecovering {})),
-            })),
-            _ => Err(Status::unavailable(WHY)),
+            Some(peer_request::Content::Recover(_)) if self.is_recovering => {
+                Ok(Response::new(PeerResponse {
+                    content: Some(peer_response::Content::AlsoRecovering(AlsoRecovering {})),
+                }))
+            }
+            _ => Err(Status::unavailable(self.why())),
         }
     }
 
     async fn talk(&self, _: Request<Streaming<Envelope>>) -> Result<Response<Replies>, Status> {
-        Err(Status::unavailable(WHY))
+        Err(Status::unavailable(self.why()))
     }
 
     async fn send_snapshot(
         &self,
         _: Request<Streaming<SnapshotChunk>>,
     ) -> Result<Response<SnapshotReplies>, Status> {
-        Err(Status::unavailable(WHY))
+        Err(Status::unavailable(self.why()))
     }
 
     async fn fetch_snapshot(
         &self,
         _: Request<Streaming<SnapshotReply>>,
     ) -> Result<Response<SnapshotChunks>, Status> {
-        Err(Status::unavailable(WHY))
+        Err(Status::unavailable(self.why()))
     }
 }
 

@@ -131,14 +131,19 @@ async fn live(
             memory::lock()?;
         }
         match initialized {
-            true => twin::refuse(config, &opened).await,
+            true => twin::refuse(config, &opened, &listeners).await,
             false => Ok(()),
         }
     };
-    if let Err(error) = may_begin.await {
+    let early_end = tokio::select! {
+        biased;
+        checked = may_begin => checked.err().map(Err),
+        () = host.abandoned() => Some(Ok(None)),
+    };
+    if let Some(ended) = early_end {
         held.is_closed = true;
         let _after_the_first = opened.close(None);
-        return Err(error);
+        return ended;
     }
     let members_count = opened.members_count().max(first_count);
     announce::server(&opened.engine);

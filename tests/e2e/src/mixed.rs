@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod closed_port;
+mod copy;
 mod differences;
 mod replacement;
 mod requests;
@@ -68,6 +69,8 @@ pub enum Scenario {
     WrongFlags,
     /// A damaged ferrod does not recover from the others.
     Damage,
+    /// A ferrod on a copy of the directory of an etcd does not take its place.
+    CopiedDirectory,
 }
 
 /// The two programs.
@@ -129,6 +132,7 @@ pub fn run(options: &Options) -> Result<()> {
             Scenario::OtherMembers => differences::members(&programs, folder).await,
             Scenario::NeededMembers => differences::needed_members(&programs, folder).await,
             Scenario::WrongFlags => differences::flags(&programs, folder).await,
+            Scenario::CopiedDirectory => copy::of_etcd(&programs, folder).await,
             Scenario::Damage => differences::damage(&programs, folder).await,
         });
         done.with_context(|| format!("scenario {scenario:?}"))?;

@@ -1,6 +1,7 @@
 //! The headers by which members name themselves and their cluster.
 
 use ferrod_config::MemberUrl;
+use ferrod_config::ids::ClusterId;
 use ferrod_config::version::{ETCD_MIN_CLUSTER_VERSION, ETCD_VERSION};
 use http::header::{HOST, SERVER, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, request};
@@ -40,12 +41,22 @@ pub(crate) fn from_member(
     url: &MemberUrl,
     path: &str,
 ) -> request::Builder {
-    request(method, url, path)
+    in_cluster(context.cluster_id, method, url, path)
         .header(FROM, context.local.to_string())
-        .header(CLUSTER, context.cluster_id.to_string())
+        .header(PEER_URLS, context.urls.join(","))
+}
+
+/// Begins a request below `/raft` that names no sender.
+pub(super) fn in_cluster(
+    cluster: ClusterId,
+    method: Method,
+    url: &MemberUrl,
+    path: &str,
+) -> request::Builder {
+    request(method, url, path)
+        .header(CLUSTER, cluster.to_string())
         .header(VERSION, ETCD_VERSION)
         .header(MIN_VERSION, ETCD_MIN_CLUSTER_VERSION)
-        .header(PEER_URLS, context.urls.join(","))
 }
 
 /// Adds the headers of a response below `/raft`.

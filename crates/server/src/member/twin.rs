@@ -5,13 +5,24 @@
 //!
 //! Directories that were moved or swapped are welcome, so only the answer of the real member proves a
 //! copy. A file remembers that for the times when the real member is down.
+//!
+//! While nobody answers for the owner, a directory at the URL of another member may be a copy or one
+//! half of a swap. It waits for as long as it could not serve anyway, and a little longer.
 
 use std::time::Duration;
 
 use ferrod_config::Config;
 use ferrod_datadir::{StateFile, layout};
+use ferrod_node::MemberId;
+use ferrod_peer::internal::{Occupant, wait_undecided};
 use ferrod_store::Member;
+use ferrod_wal::Identity;
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
 
+use super::listeners::Listeners;
 use super::open::{Opened, texts};
 use crate::error::Error;
 
@@ -20,17 +31,22 @@ const FILE: StateFile = StateFile::named(layout::COPY);
 /// Leaves time for a dead name server.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(6);
 const APPLIED_POLL: Duration = Duration::from_millis(2);
+const OWNER_POLL: Duration = Duration::from_millis(500);
+/// How much later than the others the owner may start.
+const OWNER_GRACE: Duration = Duration::from_secs(15);
 
 /// Checks a member with data before it talks to the others.
 ///
 /// # Errors
 /// If its directory is a copy.
-pub(super) async fn refuse(config: &Config, opened: &Opened) -> Result<(), Error> {
+pub(super) async fn refuse(
+    config: &Config,
+    opened: &Opened,
+    listeners: &Listeners,
+) -> Result<(), Error> {
     let (engine, dir) = (&opened.engine, config.member_dir());
     let advertised = texts(&config.advertise_peer_urls);
-    let is_elsewhere = |owner: &Member| {
-        owner.name != config.name && !owner.peer_urls.iter().any(|url| advertised.contains(url))
-    };
+    let is_elsewhere = |owner: &Member| owner.name != config.name && !is_at(owner, &advertised);
     let owner = || {
         engine
             .cluster
@@ -55,11 +71,18 @@ pub(super) async fn refuse(config: &Config, opened: &Opened) -> Result<(), Error
         return Ok(());
     };
     if !FILE.path(&dir).exists() {
-        let asked = owner.peer_urls.iter().map(|url| {
-            let dialer = opened.dialer();
-            dialer.is_member_at(engine.cluster_id, engine.member, url, ANSWER_TIMEOUT)
-        });
-        if !futures_util::future::join_all(asked).await.contains(&true) {
+        // The other half of a swap asks the same question here.
+        let identity = Identity {
+            cluster: engine.cluster_id.0,
+            member: owner.id,
+        };
+        let mut answering = JoinSet::new();
+        for (listener, handshakes) in listeners.peer_sockets()? {
+            answering.spawn(wait_undecided(listener, handshakes, identity).boxed());
+        }
+        let found = look_for_owner(opened, &owner, &advertised).await;
+        answering.shutdown().await;
+        if found != Occupant::Expected {
             return Ok(());
         }
         if let Err(error) = FILE.write(&dir, &owner.peer_urls) {
@@ -74,4 +97,67 @@ pub(super) async fn refuse(config: &Config, opened: &Opened) -> Result<(), Error
         owner.peer_urls.join(","),
         FILE.path(&dir).display()
     )))
+}
+
+fn is_at(member: &Member, urls: &[String]) -> bool {
+    member.peer_urls.iter().any(|url| urls.contains(url))
+}
+
+/// Who has the URLs of the owner. Waits for an answer if this process has those of another member.
+async fn look_for_owner(opened: &Opened, owner: &Member, advertised: &[String]) -> Occupant {
+    let members: Vec<Member> = opened
+        .engine
+        .cluster
+        .load()
+        .members
+        .present
+        .values()
+        .cloned()
+        .collect();
+    let mut found = occupant(opened, owner).await;
+    if found != Occupant::Unknown || !members.iter().any(|member| is_at(member, advertised)) {
+        return found;
+    }
+    tracing::warn!(
+        owner = owner.name.as_str(),
+        "owner-peer-urls" = owner.peer_urls.join(","),
+        "waiting for the owner of this data directory, which may be a copy: start the other members, or start this one on its \
+         own directory. If the owner is gone for good, start this member with the owner's --name"
+    );
+    let mut majority_since = None;
+    while found == Occupant::Unknown {
+        tokio::time::sleep(OWNER_POLL).await;
+        majority_since = could_serve(opened, &members, advertised)
+            .await
+            .then(|| majority_since.unwrap_or_else(Instant::now));
+        found = occupant(opened, owner).await;
+        if majority_since.is_some_and(|since: Instant| since.elapsed() >= OWNER_GRACE) {
+            break;
+        }
+    }
+    found
+}
+
+/// Whether the voters that answer would be a majority with this process.
+async fn could_serve(opened: &Opened, members: &[Member], advertised: &[String]) -> bool {
+    let voters = members.iter().filter(|member| !member.is_learner);
+    let others = voters
+        .clone()
+        .filter(|voter| voter.id != opened.engine.member.0 && !is_at(voter, advertised));
+    let found = join_all(others.map(|voter| occupant(opened, voter))).await;
+    let running = found.iter().filter(|found| **found != Occupant::Unknown);
+    running.count() + 1 > voters.count() / 2
+}
+
+async fn occupant(opened: &Opened, member: &Member) -> Occupant {
+    let (dialer, cluster) = (opened.dialer(), opened.engine.cluster_id);
+    let ask = member
+        .peer_urls
+        .iter()
+        .map(|url| dialer.occupant(cluster, MemberId(member.id), url, ANSWER_TIMEOUT));
+    join_all(ask)
+        .await
+        .into_iter()
+        .max()
+        .unwrap_or(Occupant::Unknown)
 }

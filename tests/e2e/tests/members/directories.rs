@@ -9,10 +9,11 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_datadir::DirLock;
+use ferrod_harness::clock::poll;
 use ferrod_harness::disk::contents;
 use ferrod_harness::member_files::{data_file, files, member_dir, used_segments};
 use ferrod_harness::programs::{ends, refuses, restore, text, tool};
-use ferrod_harness::{Cluster, Program, Setup, run_test};
+use ferrod_harness::{Cluster, PATIENCE, Program, Setup, run_test};
 use ferrod_recovery::internal::Doubt;
 use ferrod_recovery::{RecoveryMarker, ReplacementPlan};
 
@@ -529,6 +530,73 @@ fn a_copy_of_a_running_member_does_not_take_its_place() {
         cluster.check_same_data().await
     })
     .unwrap();
+}
+
+const WAITS_FOR_OWNER: &str = "waiting for the owner of this data directory";
+
+#[test]
+fn a_copy_waits_for_an_owner_that_is_down() -> Result<()> {
+    run_test(async |folder| {
+        let mut cluster = with_a_key(folder, 3).await?;
+        let (real, twin) = (cluster.setup(0).clone(), cluster.setup(2).clone());
+        cluster.kill_all()?;
+        fs::remove_dir_all(member_dir(&twin))?;
+        copy(&member_dir(&real), &member_dir(&twin))?;
+        cluster.spawn(2)?;
+        cluster.wait_for_log(2, WAITS_FOR_OWNER).await?;
+        cluster.spawn(0)?;
+        ensure!(!cluster.wait_end(2).await?.success());
+        ensure!(twin.log().contains("is a copy of the directory of member"));
+        cluster.restart(1).await?;
+        cluster.wait_ready(0).await?;
+        cluster.put(0, "key", "second value").await.map(drop)
+    })
+}
+
+/// Waits until a member has begun to talk to the others this many times.
+async fn has_started(member: &Setup, times: usize) -> Result<()> {
+    let count = || {
+        member
+            .log()
+            .matches("now serving peer/client/metrics")
+            .count()
+    };
+    let started = poll(PATIENCE, async || (count() >= times).then_some(()));
+    started.await.with_context(|| member.log_tail(8))
+}
+
+#[test]
+fn swapped_directories_start_together_or_alone() -> Result<()> {
+    run_test(async |folder| {
+        let mut cluster = with_a_key(folder, 3).await?;
+        let (one, other) = (cluster.setup(0).clone(), cluster.setup(1).clone());
+        cluster.kill_all()?;
+        let aside = folder.join("aside");
+        fs::rename(member_dir(&one), &aside)?;
+        fs::rename(member_dir(&other), member_dir(&one))?;
+        fs::rename(aside, member_dir(&other))?;
+        cluster.spawn(0)?;
+        cluster.wait_for_log(0, WAITS_FOR_OWNER).await?;
+
+        // Each half answers the other, even without a majority.
+        cluster.spawn(1)?;
+        has_started(&one, 2).await?;
+        has_started(&other, 2).await?;
+        cluster.kill_all()?;
+
+        // With the name of the owner, it does not wait.
+        let renamed = one
+            .clone()
+            .flag(format!("--name={}", other.name()))
+            .spawn()?;
+        has_started(&one, 3).await?;
+        drop(renamed);
+
+        // One half is enough for a majority.
+        cluster.spawn(2)?;
+        cluster.restart(0).await?;
+        cluster.put(0, "key", "second value").await.map(drop)
+    })
 }
 
 #[test]
