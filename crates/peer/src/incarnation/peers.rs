@@ -180,6 +180,16 @@ mod tests {
         check
     }
 
+    #[test]
+    fn the_stored_form_of_earlier_starts_is_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let body = r#"{"members": {"2": {"boot": 3, "nonce": 30}}, "earlier": [20, 10]}"#;
+        let text = format!("ferrod met 1 760070f6\n{body}");
+        fs::write(FILE.path(dir.path()), text).unwrap();
+        let seen = PeerIncarnations::read(dir.path()).unwrap();
+        assert_eq!(seen.nonces(), [30, 20, 10]);
+    }
+
     /// covers: D-17, P-M-02
     #[test]
     fn the_latest_start_is_stored() {
