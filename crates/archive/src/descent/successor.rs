@@ -3,7 +3,7 @@
 use super::{Descent, LineSelector};
 use crate::crossing::is_well_after;
 use crate::names::{Generation, Moment};
-use crate::origin::Position;
+use crate::origin::{Beginning, Position};
 use crate::target::Target;
 
 impl Descent {
@@ -50,6 +50,24 @@ impl Descent {
         let ends = self.absorbed_by(head).map(|it| self.log_end(it));
         ends.filter(|end| origin.is_none_or(|origin| !origin.absorbs.contains(end)))
             .collect()
+    }
+
+    /// The ends of generations that a former leader of the same cluster began for the same cause. Its
+    /// first files were still on their way when the generation of `head` began.
+    #[must_use]
+    pub fn false_starts(&self, head: Generation, writers: &[u64]) -> Vec<Position> {
+        let own = self.beginning(head);
+        let cause = |it: Beginning| (it.how, it.parent.map(|parent| parent.folder));
+        let mut tips = self.active_tips();
+        tips.retain(|tip| {
+            let theirs = self.beginning(*tip);
+            theirs != own
+                && cause(theirs) == cause(own)
+                && self.is_by(*tip, writers)
+                && !self.is_ahead(*tip, head)
+                && !is_well_after(self.log_end(*tip).moment.time, own.start.time)
+        });
+        tips.into_iter().map(|tip| self.log_end(tip)).collect()
     }
 
     /// The last moment of a line that is known to be no later than a state with this revision.

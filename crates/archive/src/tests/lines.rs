@@ -487,3 +487,19 @@ fn a_full_backup_with_a_wrong_time_hides_no_other_time() {
         }
     }
 }
+
+#[test]
+fn a_generation_that_a_former_leader_began_unseen_is_absorbed() {
+    let (story, mut former) = Story::new();
+    let next = story.begin(2, Began::Nothing, None, 11);
+    let false_starts = |writers| story.descent().false_starts(next.folder, writers);
+    assert_eq!(story.by_default(Target::Newest), None);
+    assert_eq!(false_starts(&[2]), [], "that of a twin");
+    let ends = false_starts(&[1, 2]);
+    story.follow(3, next.at(11), |origin| origin.absorbs.clone_from(&ends));
+    assert_eq!(story.by_default(Target::Newest), Some(3));
+
+    former.log("another cluster after all", 11..=30);
+    assert_eq!(false_starts(&[1, 2]), []);
+    assert_eq!(story.by_default(Target::Newest), None);
+}

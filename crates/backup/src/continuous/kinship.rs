@@ -22,7 +22,7 @@ pub(super) enum Kinship {
 pub(super) struct Review {
     /// A sentence for each of their lines.
     pub(super) others: Vec<String>,
-    /// Whether readers may take this cluster for gone. A new turn then shows that it is not.
+    /// Whether readers may take this cluster for gone, or for two. A new turn then corrects that.
     pub(super) must_object: bool,
 }
 
@@ -75,11 +75,16 @@ pub(super) fn compare(
 
 /// Looks at the other lines, for the member that writes the turn `own`.
 pub(super) fn review(shared: &Shared, descent: &Descent, own: Generation) -> Result<Review, Error> {
+    let false_starts = descent.false_starts(own, &shared.engine.peers.known_starts());
     let mut review = Review {
         others: Vec::new(),
         must_object: descent.is_retired(own),
     };
     for tip in descent.active_tips().into_iter().filter(|tip| *tip != own) {
+        if false_starts.contains(&descent.log_end(tip)) {
+            review.must_object = true;
+            continue;
+        }
         // That is the next leader, or a copy of an idle cluster.
         if descent.continues(tip, own)
             && (descent.is_by(tip, &shared.engine.peers.known_starts())

@@ -141,9 +141,10 @@ impl Successor {
         state: Option<RecordedState>,
     ) -> Succession {
         let (end, full) = (descent.log_end(head), descent.full_backups(head));
+        let false_starts = descent.false_starts(head, &shared.engine.peers.known_starts());
         let origin = TurnOrigin {
             follows: Some(end),
-            absorbs: descent.unrecorded_overlaps(head),
+            absorbs: [descent.unrecorded_overlaps(head), false_starts].concat(),
             ..origin(shared, descent.beginning(head))
         };
         self.line = descent.turns_of(head).into_iter().map(|it| it.0).collect();
