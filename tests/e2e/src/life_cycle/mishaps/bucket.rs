@@ -42,6 +42,13 @@ impl Backup {
         program.variable("ETCD_BACKUP_CHECK_INTERVAL", "2s")
     }
 
+    /// A server that has the bucket, but no key.
+    pub(super) fn program_without_key(&self, binary: &Path) -> Result<Program> {
+        let server = self.bucket.s3()?;
+        let program = Program::new(binary).flag(format!("--backup-url={}", server.url()));
+        Ok(program.variables(server.env()))
+    }
+
     /// Puts a new key in the place of the old one, which is lost.
     pub(super) fn replace_key(&self) -> Result<()> {
         Ok(fs::write(&self.key_file, "8d03b6f1c74a59e2".repeat(4))?)

@@ -162,8 +162,10 @@ impl<'a> Mishaps<'a> {
                 self.roll(who).await;
             }
             Kind::ForgottenKey => {
-                self.add_ferrod_flags(who, &["--backup-key-file="]);
-                self.roll(who).await;
+                let image = self
+                    .backup
+                    .map(|it| it.program_without_key(site.subject.path()));
+                self.set_image(who, image.transpose()?).await;
                 self.move_leader(who.first()).await;
             }
             Kind::Drill | Kind::ForcedCopy | Kind::Twin => {
@@ -173,7 +175,9 @@ impl<'a> Mishaps<'a> {
                 }
             }
             Kind::Emptied => {
-                self.add_ferrod_flags(who, &SHORT_RETENTION);
+                site.change(site.ferrod(), |machine| {
+                    machine.flags.extend(SHORT_RETENTION.map(str::to_owned));
+                });
                 site.kill(who);
                 each(&|member| remove(&self.dir(member)))?;
             }
@@ -190,7 +194,7 @@ impl<'a> Mishaps<'a> {
         let each = |act: &dyn Fn(usize) -> Result<()>| who.iter().try_for_each(act);
         match mishap.kind {
             Kind::WipeRunning => site.kill(who),
-            Kind::Flag | Kind::ForgottenKey | Kind::Emptied => {
+            Kind::Flag | Kind::Emptied => {
                 site.change(who, |machine| machine.flags.clear());
                 site.kill(who);
             }
@@ -198,7 +202,9 @@ impl<'a> Mishaps<'a> {
                 site.change(site.script.strays(), |machine| machine.is_off = true);
                 site.kill(site.script.strays());
             }
-            Kind::OldImage | Kind::EtcdImage => self.set_image(who, None).await,
+            Kind::OldImage | Kind::EtcdImage | Kind::ForgottenKey => {
+                self.set_image(who, None).await
+            }
             Kind::Down => site.change(who, |machine| machine.is_off = false),
             Kind::LateNames | Kind::DeadNameServer | Kind::NoNames => {
                 world.delay_names([AT_ONCE; 2])
@@ -236,12 +242,6 @@ impl<'a> Mishaps<'a> {
         self.move_leader(self.site.script.leader).await;
         self.requests.try_limits(member).await;
         Ok(())
-    }
-
-    fn add_ferrod_flags(&self, who: Members, flags: &[&str]) {
-        self.site.change(who.among(self.site.ferrod()), |machine| {
-            machine.flags.extend(flags.iter().map(ToString::to_string));
-        });
     }
 
     async fn move_leader(&self, member: usize) {

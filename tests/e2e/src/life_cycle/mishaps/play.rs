@@ -137,7 +137,7 @@ impl Day<'_> {
         }
         self.observe(0, &mut mishaps.requests, &mut outcome).await?;
         if let Some(audit) = &mut audit {
-            audit.check(outcome.serving[0], false).await?;
+            audit.check(false).await?;
         }
         for mishap in script.mishaps.iter().rev() {
             self.site.note(&format!("{mishap} ends"))?;
@@ -148,7 +148,7 @@ impl Day<'_> {
         }
         self.observe(1, &mut mishaps.requests, &mut outcome).await?;
         if let Some(audit) = &mut audit {
-            audit.check(outcome.serving[1], true).await?;
+            audit.check(true).await?;
         }
         let has_panicked = |member: &usize| {
             self.site

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 
 use super::super::alerts::{self, Monitor, SCRAPE_INTERVAL};
 use super::super::clients::{PAUSE, within_timeout};
-use super::super::script::{Kind, Members};
+use super::super::script::Kind;
 use super::super::site::Site;
 use super::super::world::endpoint;
 use super::Backup;
@@ -72,11 +72,9 @@ impl<'a> Audit<'a> {
         Ok(audit)
     }
 
-    pub(in super::super) async fn check(&mut self, serving: Members, is_over: bool) -> Result<()> {
+    pub(in super::super) async fn check(&mut self, is_over: bool) -> Result<()> {
         let script = &self.site.script;
-        let serving = serving.without(script.unreliable(self.site.lineup));
-        // Only a ferrod member ships.
-        let witness = serving.among(self.site.ferrod()).iter().next();
+        let witness = self.witness().await;
         let mut checks = Vec::new();
         if let Some(witness) = witness {
             checks.push(self.check_present(witness, is_over).await);
@@ -97,6 +95,16 @@ impl<'a> Audit<'a> {
         let faults = checks.into_iter().filter_map(Result::err);
         self.faults.extend(faults.map(|fault| format!("{fault:#}")));
         Ok(())
+    }
+
+    /// A ferrod member with a quorum, without which nothing is shipped.
+    async fn witness(&self) -> Option<usize> {
+        for member in self.site.ferrod().iter() {
+            if read(&endpoint(member), 0).await.is_ok() {
+                return Some(member);
+            }
+        }
+        None
     }
 
     /// The leader needs some seconds to notice damage, and to mend it.
