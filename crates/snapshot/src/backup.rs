@@ -25,6 +25,7 @@ const STEP_ROWS: usize = 50_000;
 /// Space for the pages of one step, which are not always full.
 const OUTPUT_BYTES: usize = 2 * STEP_BYTES;
 
+const AUTH_REVISION: &[u8] = b"authRevision";
 const CLUSTER_VERSION: &[u8] = b"clusterVersion";
 const STORAGE_VERSION: &[u8] = b"storageVersion";
 
@@ -56,8 +57,27 @@ impl Backup {
     ///
     /// # Errors
     /// [`Error::Storage`] if the export fails; [`Error::Thread`].
-    pub fn new(mut export: Export) -> Result<Backup, Error> {
-        let mut small_rows = export.head().small_rows.clone();
+    pub fn new(export: Export) -> Result<Backup, Error> {
+        let small_rows = export.head().small_rows.clone();
+        Backup::with_rows(export, small_rows)
+    }
+
+    /// The same as a snapshot for an etcd member. etcd stores its first auth revision only when it
+    /// starts, so without that row it would count one behind the other members.
+    #[doc(hidden)]
+    pub fn for_running_etcd(export: Export) -> Result<Backup, Error> {
+        let mut rows = export.head().small_rows.clone();
+        if rows_of(&rows, Bucket::Auth).all(|(_, key, _)| key != AUTH_REVISION) {
+            let first = Bytes::copy_from_slice(&1_u64.to_be_bytes());
+            insert(
+                &mut rows,
+                (Bucket::Auth, Bytes::from_static(AUTH_REVISION), first),
+            );
+        }
+        Backup::with_rows(export, rows)
+    }
+
+    fn with_rows(mut export: Export, mut small_rows: Vec<SmallRow>) -> Result<Backup, Error> {
         // Every release restores a backup, and the new cluster finds its own level.
         small_rows
             .retain(|(bucket, key, _)| *bucket != Bucket::Meta || key != ferrod_mvcc::LEVEL_KEY);
@@ -195,6 +215,12 @@ fn rows_of(rows: &[SmallRow], bucket: Bucket) -> impl Iterator<Item = &SmallRow>
     rows.iter().filter(move |(of, ..)| *of == bucket)
 }
 
+fn insert(rows: &mut Vec<SmallRow>, row: SmallRow) {
+    let place = (row.0.name(), &row.1);
+    let position = rows.partition_point(|(bucket, key, _)| (bucket.name(), key) < place);
+    rows.insert(position, row);
+}
+
 /// Gives the rows of users and roles the keys that they have in etcd.
 fn restore_long_names(rows: &mut [SmallRow]) {
     let buckets = rows.chunk_by_mut(|one, other| one.0 == other.0);
@@ -221,10 +247,8 @@ fn add_storage_version(rows: &mut Vec<SmallRow>) -> String {
         return String::new();
     };
     rows.retain(|(bucket, key, _)| (*bucket, &key[..]) != (Bucket::Meta, STORAGE_VERSION));
-    let place = (Bucket::Meta.name(), STORAGE_VERSION);
-    let position = rows.partition_point(|(bucket, key, _)| (bucket.name(), &key[..]) < place);
     let key = Bytes::from_static(STORAGE_VERSION);
-    rows.insert(position, (Bucket::Meta, key, version.clone()));
+    insert(rows, (Bucket::Meta, key, version.clone()));
     String::from_utf8_lossy(&version).into_owned()
 }
 

@@ -36,7 +36,7 @@ pub(super) async fn send(
     let message = etcd::encode_snapshot(message, state, v2_store(export.head())?);
     let head = Bytes::from([&(message.len() as u64).to_be_bytes()[..], &message].concat());
     // This comes before the request, which etcd ends after five seconds without a byte.
-    let backup = background::run("snapshot-read", move || Backup::new(export)).await;
+    let backup = background::run("snapshot-read", move || Backup::for_running_etcd(export)).await;
     let backup = backup.ok_or("a thread has ended")?;
     let backup = backup.map_err(|error| error_chain(&error))?;
     let bytes = backup.file_bytes();

@@ -152,3 +152,18 @@ fn a_backup_says_which_version_can_read_it() {
         source.space.put_row(Bucket::Meta, STORAGE_VERSION, stale);
     }
 }
+
+#[test]
+fn a_snapshot_for_etcd_has_an_auth_revision() {
+    let mut source = Source::new();
+    let sent = |source: &mut Source| {
+        source.change(&[1]);
+        let backup = Backup::for_running_etcd(source.space.views().export(10).unwrap()).unwrap();
+        let file: Vec<u8> = backup.flat_map(Result::unwrap).collect();
+        read(&file)[&("auth".to_owned(), AUTH_REVISION.to_vec())].clone()
+    };
+    assert_eq!(sent(&mut source), 1_u64.to_be_bytes());
+    let stored = Bytes::copy_from_slice(&7_u64.to_be_bytes());
+    source.space.put_row(Bucket::Auth, AUTH_REVISION, stored);
+    assert_eq!(sent(&mut source), 7_u64.to_be_bytes());
+}
