@@ -146,9 +146,8 @@ impl Pod {
         let words = self.launcher();
         let mut command = Command::new(&words[0]);
         command.args(&words[1..]).arg(binaries::ferroctl()?);
-        let names = values("- name: ETCDCTL_").map(|name| format!("ETCDCTL_{name}"));
-        let settings = values("value: ").map(|value| self.fill(value));
-        let output = command.args(args).envs(names.zip(settings)).output()?;
+        let variables = variables().map(|(name, value)| (name, self.fill(value)));
+        let output = command.args(args).envs(variables).output()?;
         let stderr = String::from_utf8_lossy(&output.stderr);
         ensure!(
             output.status.success(),
@@ -171,6 +170,16 @@ fn values(start: &str) -> impl Iterator<Item = &'static str> {
     MANIFEST
         .lines()
         .filter_map(move |line| line.trim().strip_prefix(start))
+}
+
+/// The variables to which the manifest gives a value.
+fn variables() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let lines = MANIFEST.lines().map(str::trim);
+    let pairs = lines.clone().zip(lines.skip(1));
+    pairs.filter_map(|(name, value)| {
+        name.strip_prefix("- name: ")
+            .zip(value.strip_prefix("value: "))
+    })
 }
 
 /// Issues what cert-manager would issue, each from a CA of its own, into the folders `server` and
