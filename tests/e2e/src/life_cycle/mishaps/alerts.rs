@@ -86,7 +86,8 @@ impl Monitor {
         // promtool cannot be asked what fires, but it tells when it is to check that nothing does.
         let test = json!({
             "rule_files": [self.rules_path],
-            "evaluation_interval": seconds(1),
+            // Each evaluation takes its time, and the clients stand still meanwhile.
+            "evaluation_interval": if time.is_zero() { seconds(1) } else { "1m".to_owned() },
             "tests": [{
                 "interval": seconds(1),
                 "input_series": series.collect::<Vec<_>>(),

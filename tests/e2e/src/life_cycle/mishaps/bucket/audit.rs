@@ -22,7 +22,7 @@ use super::Backup;
 use crate::continuous_backup::bucket::output;
 
 /// No alert about the backup waits longer before it fires.
-const ALERT_DELAY: Duration = Duration::from_secs(16 * 60);
+const ALERT_DELAY: Duration = Duration::from_secs(17 * 60);
 /// After these, what was shipped earlier cannot be read.
 const DESTRUCTIVE: [Kind; 4] = [
     Kind::ReplacedKey,
@@ -112,6 +112,7 @@ impl<'a> Audit<'a> {
         let (began, least) = (now(), read(&endpoint(witness), 0).await?.revision);
         loop {
             sleep(5 * PAUSE).await;
+            let is_last_look = now() - began > PATIENCE;
             let restored = match promised(self.site, witness, least).await {
                 Ok(state) => self.check_restores(&state).await,
                 Err(error) => Err(error),
@@ -119,7 +120,7 @@ impl<'a> Audit<'a> {
             if restored.is_ok() || !is_over && self.is_reported()? {
                 return Ok(());
             }
-            if now() - began > PATIENCE {
+            if is_last_look {
                 return restored.context("the backup is broken");
             }
         }
