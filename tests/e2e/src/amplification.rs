@@ -3,9 +3,12 @@
 //! [`requests`] makes requests from the table of all RPCs and a list of routes: long in each field,
 //! many in each list, deep in each nesting. Each is sent at one and at ten times a size, without a
 //! login and by a user with few rights, and its [`cost`] is compared with what its size allows.
-//! [`unread`] asks for much and reads nothing.
+//! [`unread`] asks for much and reads nothing, and [`greedy`] floods a member beside ordinary clients.
 
 mod cost;
+mod demands;
+mod flood;
+mod greedy;
 mod requests;
 mod unread;
 
@@ -19,6 +22,8 @@ use ferrod_proto::etcdserverpb::DeleteRangeRequest;
 use prost::Message;
 
 use cost::Meter;
+pub(crate) use flood::Flood;
+pub use greedy::greedy_clients;
 pub use unread::{
     Unread, compressed_requests, unfinished_requests, unread_lists, unread_responses,
 };
@@ -64,6 +69,7 @@ pub fn run(options: &Options) -> Result<()> {
     if options.wants("unfinished") {
         ends.push(unfinished_requests(program));
     }
+    ends.push(greedy_clients(options).map(drop));
     let faults: Vec<String> = ends
         .into_iter()
         .filter_map(Result::err)

@@ -17,7 +17,7 @@ mod idle_connections;
 mod large_watches;
 mod long_txn;
 mod many_streams;
-mod others;
+pub(crate) mod others;
 mod raw;
 mod sorted_ranges;
 mod unending_bodies;
@@ -331,8 +331,9 @@ impl Suite {
                     }
                 })
             });
-            let others = threads.spawn(|| block_on(live(&self.target, self.length)));
-            let undisturbed = threads.spawn(|| block_on(live(&self.undisturbed, self.length)));
+            let others = threads.spawn(|| block_on(live(&self.target.endpoint, self.length)));
+            let undisturbed =
+                threads.spawn(|| block_on(live(&self.undisturbed.endpoint, self.length)));
             let mut memory_peak = 0;
             while !others.is_finished() {
                 memory_peak = memory_peak.max(anonymous_memory(self.pid)?);

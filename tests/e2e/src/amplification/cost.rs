@@ -92,10 +92,7 @@ impl Meter {
             body,
         } = request;
         if request.is_grpc() {
-            let headers: Vec<(&str, &str)> = headers
-                .iter()
-                .map(|(name, value)| (&**name, &**value))
-                .collect();
+            let headers = request.header_pairs();
             let response = self.connection.send(method, target, &headers, body.clone());
             let answer = Answer::read(response.await?).await?;
             let head: usize = answer.headers.values().map(http::HeaderValue::len).sum();

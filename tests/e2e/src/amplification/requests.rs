@@ -37,7 +37,7 @@ const HEADERS: [&str; 17] = [
 
 /// The routes besides those of the JSON gateway, with their parameters.
 #[rustfmt::skip] // One row, one route.
-const ROUTES: &[(&str, &str, &[&str])] = &[
+pub(super) const ROUTES: &[(&str, &str, &[&str])] = &[
     ("GET", "/health", &["exclude", "serializable"]),
     ("GET", "/livez", &["exclude", "verbose"]),
     ("GET", "/readyz", &["exclude", "verbose"]),
@@ -119,10 +119,8 @@ pub(super) fn all() -> Vec<Case> {
 type Add<'a> = dyn FnMut(String, Box<dyn Fn(usize) -> Request>) + 'a;
 
 fn of_method(method: &'static ServiceMethod, add: &mut Add<'_>) {
-    let json_path = ferrod_gateway::paths().find(|(_, known)| known.path == method.path);
-    let json_path = json_path.map(|(path, _)| path);
     let mut add_json = |name: &str, make: Box<dyn Fn(usize) -> Vec<u8>>| {
-        if let Some(path) = json_path.clone() {
+        if let Some(path) = json_path(method) {
             let name = format!("JSON {path} {name}");
             add(
                 name,
@@ -169,6 +167,11 @@ fn of_method(method: &'static ServiceMethod, add: &mut Add<'_>) {
         format!("gRPC {} unknown field", method.path),
         Box::new(unknown),
     );
+}
+
+pub(super) fn json_path(method: &ServiceMethod) -> Option<String> {
+    let found = ferrod_gateway::paths().find(|(_, known)| known.path == method.path);
+    found.map(|(path, _)| path)
 }
 
 fn of_route(
@@ -227,7 +230,7 @@ fn of_route(
 }
 
 impl Request {
-    fn new(method: &'static str, target: String, body: impl Into<Vec<u8>>) -> Request {
+    pub(super) fn new(method: &'static str, target: String, body: impl Into<Vec<u8>>) -> Request {
         Request {
             method,
             target,
@@ -236,7 +239,7 @@ impl Request {
         }
     }
 
-    fn with(mut self, name: &str, value: &str) -> Request {
+    pub(super) fn with(mut self, name: &str, value: &str) -> Request {
         self.headers.push((name.to_owned(), value.to_owned()));
         self
     }
@@ -260,6 +263,11 @@ impl Request {
             .is_some_and(|header| header.1 == GRPC.1)
     }
 
+    pub(super) fn header_pairs(&self) -> Vec<(&str, &str)> {
+        let headers = self.headers.iter();
+        headers.map(|(name, value)| (&**name, &**value)).collect()
+    }
+
     /// Its size.
     pub(super) fn bytes(&self) -> usize {
         let headers = self
@@ -270,7 +278,7 @@ impl Request {
     }
 }
 
-fn grpc(path: &str, message: &[u8]) -> Request {
+pub(super) fn grpc(path: &str, message: &[u8]) -> Request {
     Request::new("POST", path.to_owned(), framed(0, message)).with(GRPC.0, GRPC.1)
 }
 
@@ -281,7 +289,10 @@ fn head(bytes: usize, part: &str) -> String {
 
 /// The paths to all fields of a message, which is at `above`. None passes the same field twice, or goes
 /// below a nested message of the first type.
-fn field_paths(message: &'static MessageType, above: &[&'static MessageField]) -> Vec<FieldPath> {
+pub(super) fn field_paths(
+    message: &'static MessageType,
+    above: &[&'static MessageField],
+) -> Vec<FieldPath> {
     let mut paths = Vec::new();
     for field in message.fields {
         let path = [above, &[field]].concat();
@@ -300,7 +311,7 @@ fn is_cycle(path: &[&'static MessageField]) -> bool {
     matches!(path[path.len() - 1].kind, FieldKind::Message(inner) if inner.fields.iter().any(|field| std::ptr::eq(field, path[0])))
 }
 
-fn name_of(path: &[&MessageField]) -> String {
+pub(super) fn name_of(path: &[&MessageField]) -> String {
     let names: Vec<&str> = path.iter().map(|field| field.name).collect();
     format!(".{}", names.join("."))
 }
@@ -321,7 +332,7 @@ fn long_text(bytes: usize) -> String {
     format!("{KEY}{}", UGLY.repeat(bytes))
 }
 
-fn field(number: u32, content: &[u8]) -> Vec<u8> {
+pub(super) fn field(number: u32, content: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
     encode_key(number, WireType::LengthDelimited, &mut out);
     encode_varint(content.len() as u64, &mut out);

@@ -307,12 +307,12 @@ pub fn compressed_requests(program: Program) -> Result<()> {
 }
 
 /// Tells a member that it has little memory, which lowers its limits.
-fn with_memory(program: Program, bytes: usize) -> Program {
+pub(super) fn with_memory(program: Program, bytes: usize) -> Program {
     let limit = ["prlimit".to_owned(), format!("--data={bytes}")];
     program.launcher(limit.map(Into::into).into())
 }
 
-fn check_memory(member: &Member) -> Result<()> {
+pub(super) fn check_memory(member: &Member) -> Result<()> {
     let peak = peak_memory(member.pid())?;
     ensure!(
         peak < MEMORY_BYTES_MAX,

@@ -13,8 +13,6 @@ use ferrod_proto::etcdserverpb::{
 use tokio::task::JoinSet;
 use tokio_stream::{StreamExt, wrappers::UnboundedReceiverStream};
 
-use super::Target;
-
 const CLIENTS: usize = 8;
 /// Seconds that a lease lives without renewal.
 const TTL: i64 = 5;
@@ -29,10 +27,10 @@ const LAST: &[u8] = b"last";
 ///
 /// # Errors
 /// When one has lost its lease, an event, or a call.
-pub(super) async fn live(target: &Target, length: Duration) -> Result<Duration> {
+pub(crate) async fn live(url: &str, length: Duration) -> Result<Duration> {
     let mut clients = JoinSet::new();
     for number in 0..CLIENTS {
-        let client = target.connect().await?;
+        let client = Client::connect(url).await?;
         let client = OrdinaryClient {
             prefix: format!("others/{number}/"),
             client,

@@ -72,6 +72,22 @@ fn large_requests_cost_little_more_than_their_size() {
     assert!(ferrod_tests::amplification::large_requests(&options).unwrap() > 100);
 }
 
+/// `e2e amplification` floods with all requests, also at ten times the size.
+#[test]
+fn ordinary_clients_are_served_beside_a_greedy_one() {
+    let only = ["Range .", "Put ."].map(|name| format!("x1 gRPC /etcdserverpb.KV/{name}"));
+    let options = ferrod_tests::amplification::Options {
+        bytes: 0,
+        only: only.into(),
+        time: false,
+        subject: Some(FERROD.into()),
+    };
+    assert_eq!(
+        ferrod_tests::amplification::greedy_clients(&options).unwrap(),
+        2
+    );
+}
+
 /// covers: U-14
 #[test]
 fn unread_lists_hold_up_no_other_client() {

@@ -54,6 +54,8 @@ pub(super) enum Kind {
     ClockBehind,
     /// A watcher and a backup are not read.
     StalledReader,
+    /// One client lists, writes and watches as fast as it can, and leaves responses unread.
+    GreedyClient,
 
     /// The store never has a key: clients write leases.
     NoKeys,

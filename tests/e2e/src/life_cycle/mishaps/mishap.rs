@@ -22,6 +22,7 @@ use super::data::{self, Readers, Requests};
 use super::script::{Deployment, Kind, Members, Mishap};
 use super::site::Site;
 use super::world::endpoint;
+use crate::amplification::Flood;
 
 /// How long an operator waits for a member before the next step.
 const OPERATOR_PATIENCE: Duration = Duration::from_secs(12);
@@ -37,6 +38,7 @@ pub(super) struct Mishaps<'a> {
     backup: Option<&'a Backup>,
     strangers: Vec<Running>,
     readers: Option<Readers>,
+    flood: Option<Flood>,
     pub(super) requests: Requests,
     pub(super) lacks_flag: bool,
 }
@@ -53,6 +55,7 @@ impl<'a> Mishaps<'a> {
             backup,
             strangers: Vec::new(),
             readers: None,
+            flood: None,
             requests: Requests::default(),
             lacks_flag: false,
         }
@@ -148,6 +151,12 @@ impl<'a> Mishaps<'a> {
                 let readers = data::open_readers(self.serving(who).await);
                 self.readers = within_timeout(readers).await.ok();
             }
+            Kind::GreedyClient => {
+                let url = endpoint(self.serving(who).await);
+                log(within_timeout(Flood::of_keys(&url))
+                    .await
+                    .map(|flood| self.flood = Some(flood)));
+            }
             Kind::NoKeys => {}
             Kind::LongNames => self.requests.try_long_names(self.serving(who).await).await,
             Kind::EdgeRequests => self.requests.try_limits(self.serving(who).await).await,
@@ -218,6 +227,7 @@ impl<'a> Mishaps<'a> {
             }
             Kind::ClockAhead | Kind::ClockBehind => each(&|member| world.set_clock(member, 0))?,
             Kind::StalledReader => self.readers = None,
+            Kind::GreedyClient => self.flood = None,
             Kind::Drill | Kind::ForcedCopy | Kind::Twin => self.strangers.clear(),
             Kind::SlowBucket | Kind::ThrottledBucket | Kind::HungRequests | Kind::BucketErrors => {
                 self.backup.map_or(Ok(()), Backup::mend_network)?;

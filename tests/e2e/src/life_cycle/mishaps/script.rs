@@ -120,6 +120,10 @@ impl Script {
         for family in rng.choose_multiple(families, count) {
             kinds.push(pick(rng, family));
         }
+        // It takes a whole processor, so it is spread evenly over the scripts that run together.
+        if seed.is_multiple_of(12) {
+            kinds.push(Kind::GreedyClient);
+        }
         Script::of_kinds(rng, kinds)
     }
 
