@@ -16,6 +16,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("mvcc", &["env"]),
     ("watch", &[]),
     ("lease", &[]),
+    ("queue", &[]),
     ("auth", &["gotext"]),
     ("raftlog", &["env", "wal"]),
     ("node", &["env", "raftlog"]),
@@ -116,6 +117,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "mvcc",
             "node",
             "proto",
+            "queue",
             "recovery",
             "replica",
             "requests",
@@ -192,8 +194,9 @@ const FENCES: &[(&str, &[&str])] = &[
     (
         "tokio",
         &[
-            // `env`, `replica` and `recovery` use only its channels, which need no runtime.
+            // `env`, `queue`, `replica` and `recovery` use only its channels, which need no runtime.
             "env",
+            "queue",
             "replica",
             "recovery",
             "requests",
