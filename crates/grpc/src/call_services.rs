@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use ferrod_queue::Queues;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use crate::audit::AuditLog;
 use crate::callers::Callers;
 use crate::limits::password_work::PasswordWork;
+use crate::limits::turns;
 use crate::serving::ServingState;
 use crate::spans::Tracer;
 use ferrod_backup::HeldCalls;
@@ -28,6 +30,8 @@ pub struct CallServices {
     pub(crate) serving: ServingState,
     /// The table of each runtime.
     pub(crate) callers: Mutex<Vec<Arc<Callers>>>,
+    /// The fair queues, which share a limit of memory.
+    pub(crate) queues: Queues,
     /// The permit to look at the children of a prefix.
     pub(crate) usage_permit: Arc<Semaphore>,
     /// Which revision the member had when.
@@ -53,6 +57,7 @@ impl CallServices {
             tracer: tracer.map(Arc::new),
             serving,
             callers: Mutex::default(),
+            queues: turns::queues(ferrod_env::process::memory_limit()),
             usage_permit: Arc::new(Semaphore::new(1)),
             revision_times: RevisionTimes::default(),
             full_requests: FullRequests::default(),

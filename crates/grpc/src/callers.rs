@@ -29,12 +29,8 @@ pub(crate) struct Account(Vec<u8>);
 impl Account {
     fn set(&mut self, name: &str, address: Option<IpAddr>, prefix: &[u8]) {
         let name = &name.as_bytes()[..name.len().min(NAME_BYTES_MAX)];
-        let address = address.map_or([0; 16], |address| match address {
-            IpAddr::V4(address) => address.to_ipv6_mapped().octets(),
-            IpAddr::V6(address) => address.octets(),
-        });
         self.0.clear();
-        for part in [&address[..], &[name.len() as u8], name, prefix] {
+        for part in [&octets(address)[..], &[name.len() as u8], name, prefix] {
             self.0.extend_from_slice(part);
         }
     }
@@ -68,6 +64,8 @@ pub(crate) struct Cost {
     pub(crate) received_bytes: u64,
     pub(crate) sent_bytes: u64,
     pub(crate) time: Duration,
+    /// The time in fair queues.
+    pub(crate) queued: Duration,
 }
 
 impl Cost {
@@ -77,6 +75,7 @@ impl Cost {
         self.received_bytes += other.received_bytes;
         self.sent_bytes += other.sent_bytes;
         self.time += other.time;
+        self.queued += other.queued;
     }
 
     fn weight(&self) -> u64 {
@@ -166,6 +165,14 @@ impl Table {
             .map(|(account, (cost, weight))| (account, (cost, weight / 2)));
         self.rows.extend(halved);
     }
+}
+
+/// An address in the form of IPv6; zero for a unix socket.
+pub(crate) fn octets(address: Option<IpAddr>) -> [u8; 16] {
+    address.map_or([0; 16], |address| match address {
+        IpAddr::V4(address) => address.to_ipv6_mapped().octets(),
+        IpAddr::V6(address) => address.octets(),
+    })
 }
 
 #[cfg(test)]

@@ -3,5 +3,6 @@
 pub(crate) mod connection;
 pub(crate) mod long_reads;
 pub(crate) mod password_work;
+pub(crate) mod turns;
 pub(crate) mod unfinished;
 pub(crate) mod unsent;

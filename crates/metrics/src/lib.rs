@@ -42,6 +42,7 @@ mod outage;
 mod process;
 mod process_sample;
 mod proxy;
+mod queue;
 mod registrar;
 mod requests;
 mod scrape;
@@ -79,6 +80,7 @@ pub use watch::WatchSending;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::outage::{Outage, OutageMetrics};
+    pub use crate::queue::QueueMetrics;
 }
 
 /// Compiles the example in the README.

@@ -4,6 +4,7 @@ use memchr::memmem;
 use prometheus::{Registry, TextEncoder};
 
 use crate::outage::OutageMetrics;
+use crate::queue::QueueMetrics;
 use crate::registrar::Registrar;
 use crate::{
     AlwaysZero, ArchiveMetrics, AuditMetrics, BackupMetrics, DiskMetrics, GrpcMetrics,
@@ -63,6 +64,9 @@ pub struct Metrics {
     /// Why writes are refused.
     #[doc(hidden)]
     pub outage: OutageMetrics,
+    /// Who waits for a turn, or is refused.
+    #[doc(hidden)]
+    pub queue: QueueMetrics,
     _always_zero: AlwaysZero,
 }
 
@@ -89,6 +93,7 @@ impl Metrics {
             scrape: ScrapeMetrics::new(&r),
             latency: LatencyHistory::default(),
             outage: OutageMetrics::new(&r),
+            queue: QueueMetrics::new(&r),
             _always_zero: AlwaysZero::new(&r),
             registry,
         }

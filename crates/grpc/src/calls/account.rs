@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::dispatch::Call;
 use crate::callers::{Account, Cost, Subject};
+use crate::limits::turns::{CALL_BYTES, TurnRequest};
 
 impl Call {
     pub(super) fn count_for_caller(&self, sent_bytes: usize, time: Duration) {
@@ -15,6 +16,7 @@ impl Call {
             received_bytes: self.request_bytes().len() as u64,
             sent_bytes: sent_bytes as u64,
             time,
+            ..Cost::default()
         };
         let (name, address) = self.caller();
         self.worker
@@ -30,6 +32,20 @@ impl Call {
             address,
             Subject::of(self.rpc, self.request_bytes()).prefix,
         )
+    }
+
+    /// This call as a request in a fair queue. Its message must have been decoded.
+    pub(super) fn turn_request(&self) -> TurnRequest<'_> {
+        let ((name, address), message) = (self.caller(), self.request_bytes());
+        TurnRequest {
+            engine: &self.worker.engine,
+            callers: &self.worker.callers,
+            name,
+            address,
+            prefix: Subject::of(self.rpc, message).prefix,
+            bytes: CALL_BYTES + (self.options.header_bytes + message.len()) as u64,
+            refuse_at: self.options.timeout.map(|timeout| self.began + timeout / 2),
+        }
     }
 
     fn request_bytes(&self) -> &[u8] {

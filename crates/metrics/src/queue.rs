@@ -1,0 +1,43 @@
+//! Metrics of the fair queues, and of the requests that are refused before they are executed.
+
+use prometheus::{Histogram, IntCounter};
+
+use crate::buckets;
+use crate::registrar::Registrar;
+
+/// `ferrod_queue_wait_seconds` and `ferrod_refused_total`. All series exist from the start, so that
+/// the first refusal is an increase.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct QueueMetrics {
+    /// The waits of the writes that did not get their turn at once.
+    pub write_wait_seconds: Histogram,
+    /// The same for lists.
+    pub list_wait_seconds: Histogram,
+    /// Requests that waited for half of their timeout.
+    pub refused_at_deadline: IntCounter,
+    /// Requests for which the queues had no memory.
+    pub refused_when_full: IntCounter,
+}
+
+impl QueueMetrics {
+    pub(crate) fn new(r: &Registrar<'_>) -> QueueMetrics {
+        let waits = r.histograms(
+            "ferrod_queue_wait_seconds",
+            "Time in the fair queue, of the requests that did not get their turn at once.",
+            &["kind"],
+            buckets::milliseconds(),
+        );
+        let refused = r.counters(
+            "ferrod_refused_total",
+            "Requests that were refused without being executed, to protect other clients.",
+            &["reason"],
+        );
+        QueueMetrics {
+            write_wait_seconds: waits.with_label_values(&["write"]),
+            list_wait_seconds: waits.with_label_values(&["list"]),
+            refused_at_deadline: refused.with_label_values(&["deadline"]),
+            refused_when_full: refused.with_label_values(&["queue_full"]),
+        }
+    }
+}
