@@ -159,6 +159,10 @@ impl<T> FairQueue<T> {
         }
     }
 
+    pub(crate) fn has_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
     /// The memory of the waiting requests.
     pub(crate) fn bytes(&self) -> u64 {
         self.callers.demand().bytes
@@ -226,3 +230,6 @@ impl FlowState {
 fn fits(size: u64, used: u64, used_max: u64) -> bool {
     used == 0 || size <= used_max.saturating_sub(used)
 }
+
+#[cfg(test)]
+mod tests;

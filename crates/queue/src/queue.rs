@@ -116,6 +116,11 @@ impl Queue {
         }
     }
 
+    /// Whether a request waits.
+    pub fn has_waiting(&self) -> bool {
+        self.0.state.lock().has_waiting()
+    }
+
     /// Changes the state, and hands out the turns that this makes possible.
     fn change<R>(&self, change: impl FnOnce(&mut State) -> R) -> R {
         let mut state = self.0.state.lock();
@@ -220,3 +225,6 @@ impl Budget {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
