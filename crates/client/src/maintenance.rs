@@ -7,7 +7,9 @@ use ferrod_proto::etcdserverpb::{
     MoveLeaderRequest, MoveLeaderResponse, StatusRequest, StatusResponse,
     alarm_request::AlarmAction,
 };
-use ferrod_proto::usage::{RevisionAtRequest, RevisionAtResponse, UsageRequest, UsageResponse};
+use ferrod_proto::usage::{
+    RevisionAtRequest, RevisionAtResponse, UsageReport, UsageRequest, UsageResponse,
+};
 
 use crate::method::Method;
 use crate::{Client, Error};
@@ -17,6 +19,8 @@ const ALARM: Method<AlarmRequest, AlarmResponse> =
 const STATUS: Method<StatusRequest, StatusResponse> =
     Method::repeatable("/etcdserverpb.Maintenance/Status");
 const USAGE: Method<UsageRequest, UsageResponse> =
+    Method::repeatable("/ferrod.usage.v1.Usage/Report");
+const USAGE_REPORT: Method<UsageRequest, UsageReport> =
     Method::repeatable("/ferrod.usage.v1.Usage/Report");
 const REVISION_AT: Method<RevisionAtRequest, RevisionAtResponse> =
     Method::repeatable("/ferrod.usage.v1.Timeline/RevisionAt");
@@ -47,6 +51,11 @@ impl Client {
     /// this method.
     pub async fn usage(&self, request: UsageRequest) -> Result<UsageResponse, Error> {
         self.unary(USAGE, request).await
+    }
+
+    /// As [`Client::usage`], and who waits or is refused. Older members report zeros for that.
+    pub async fn usage_report(&self, request: UsageRequest) -> Result<UsageReport, Error> {
+        self.unary(USAGE_REPORT, request).await
     }
 
     /// The revision that the answering member had at a time, in microseconds since 1970. Only ferrod

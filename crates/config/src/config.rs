@@ -35,6 +35,8 @@ pub struct Config {
     pub allows_network_file_system: bool,
     /// Limits for requests and connections of clients.
     pub limits: ClientLimits,
+    /// Limit of the writes that this member has proposed and not applied yet; `None` means no limit.
+    pub inflight_write_bytes_max: Option<u64>,
     /// Compaction of the history.
     pub compaction: CompactionConfig,
     /// Backups that the server writes by itself.

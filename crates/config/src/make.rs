@@ -160,6 +160,7 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
             .filter(|level| *level > 0),
         cluster_version_max: Some(options.max_cluster_version.clone())
             .filter(|version| !version.is_empty()),
+        inflight_write_bytes_max: Some(options.max_inflight_write_bytes).filter(|bytes| *bytes > 0),
         index_checkpoint_bytes: Some(options.index_checkpoint_bytes).filter(|bytes| *bytes > 0),
         backend_compression: options.backend_compression,
         auto_defrag_delay: options

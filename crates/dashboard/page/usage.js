@@ -23,8 +23,9 @@ function child({ prefix, keys, live_bytes, history_bytes }) {
 }
 
 function caller(row) {
-  const mean = row.requests ? row.microseconds / row.requests : null;
-  return [row.caller, showKey(fromBase64(row.prefix)), count(row.requests), count(row.writes), size(row.received_bytes), size(row.sent_bytes), duration(mean)];
+  const mean = (microseconds) => duration(row.requests ? microseconds / row.requests : null);
+  const work = [count(row.requests), count(row.writes), size(row.received_bytes), size(row.sent_bytes)];
+  return [row.caller, showKey(fromBase64(row.prefix)), ...work, mean(row.microseconds), mean(row.queued_microseconds), count(row.refused)];
 }
 
 export async function show({ main, argument, may, signal, again }) {
@@ -45,6 +46,6 @@ export async function show({ main, argument, may, signal, again }) {
     ),
     table('Largest prefixes', ['Prefix', 'Keys', 'Live', 'History'], children.map(child)),
     h('h2', {}, 'Callers of this member since its start'),
-    table('Callers', ['Caller', 'Prefix', 'Requests', 'Writes', 'Received', 'Sent', 'Mean time'], callers.slice(0, CALLERS).map(caller)),
+    table('Callers', ['Caller', 'Prefix', 'Requests', 'Writes', 'Received', 'Sent', 'Mean time', 'Mean time queued', 'Refused'], callers.slice(0, CALLERS).map(caller)),
   );
 }

@@ -7,14 +7,15 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use crate::audit::AuditLog;
-use crate::callers::Callers;
+use crate::callers::{Callers, Refusals};
 use crate::limits::password_work::PasswordWork;
 use crate::limits::turns;
+use crate::limits::write_window::WriteWindow;
 use crate::serving::ServingState;
 use crate::spans::Tracer;
 use ferrod_backup::HeldCalls;
 use ferrod_backup::internal::FullRequests;
-use ferrod_engine::RevisionTimes;
+use ferrod_engine::{Engine, RevisionTimes};
 
 /// Everything that calls need in addition to the engine.
 pub struct CallServices {
@@ -32,6 +33,8 @@ pub struct CallServices {
     pub(crate) callers: Mutex<Vec<Arc<Callers>>>,
     /// The fair queues, which share a limit of memory.
     pub(crate) queues: Queues,
+    pub(crate) write_window: WriteWindow,
+    pub(crate) refusals: Refusals,
     /// The permit to look at the children of a prefix.
     pub(crate) usage_permit: Arc<Semaphore>,
     /// Which revision the member had when.
@@ -48,7 +51,9 @@ impl CallServices {
         audit_log: Option<AuditLog>,
         tracer: Option<Tracer>,
         serving: ServingState,
+        inflight_write_bytes_max: Option<u64>,
     ) -> CallServices {
+        let queues = turns::queues(ferrod_env::process::memory_limit());
         CallServices {
             password_work,
             backup_permits: Arc::new(Semaphore::new(ferrod_backup::SENT_MAX)),
@@ -57,11 +62,18 @@ impl CallServices {
             tracer: tracer.map(Arc::new),
             serving,
             callers: Mutex::default(),
-            queues: turns::queues(ferrod_env::process::memory_limit()),
+            write_window: WriteWindow::new(&queues, inflight_write_bytes_max),
+            queues,
+            refusals: Refusals::default(),
             usage_permit: Arc::new(Semaphore::new(1)),
             revision_times: RevisionTimes::default(),
             full_requests: FullRequests::default(),
         }
+    }
+
+    /// Returns the room of abandoned writes, and logs who is refused. Never returns.
+    pub async fn run_upkeep(self: Arc<CallServices>, engine: Arc<Engine>) {
+        tokio::join!(self.write_window.reclaim(&engine), self.refusals.log());
     }
 
     /// Waits until the spans and the audit records of the last calls are written.

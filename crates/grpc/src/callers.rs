@@ -2,15 +2,17 @@
 //!
 //! Each runtime has a table of its own, so its lock blocks only for a report.
 
+mod refusals;
 mod subject;
 
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use ferrod_proto::usage::CallerUsage;
+use ferrod_proto::usage::CallerReport;
 use parking_lot::Mutex;
 
+pub(crate) use refusals::{Refusals, is_refusal};
 pub(crate) use subject::Subject;
 
 /// A full table keeps the half of its rows that has had the most work recently.
@@ -66,6 +68,7 @@ pub(crate) struct Cost {
     pub(crate) time: Duration,
     /// The time in fair queues.
     pub(crate) queued: Duration,
+    pub(crate) refused: u64,
 }
 
 impl Cost {
@@ -76,6 +79,7 @@ impl Cost {
         self.sent_bytes += other.sent_bytes;
         self.time += other.time;
         self.queued += other.queued;
+        self.refused += other.refused;
     }
 
     fn weight(&self) -> u64 {
@@ -109,7 +113,7 @@ impl Callers {
     }
 
     /// The rows of all tables, the heaviest first.
-    pub(crate) fn report<'c>(tables: impl Iterator<Item = &'c Callers>) -> Vec<CallerUsage> {
+    pub(crate) fn report<'c>(tables: impl Iterator<Item = &'c Callers>) -> Vec<CallerReport> {
         let mut sums: HashMap<Account, Cost> = HashMap::new();
         for table in tables.map(|callers| callers.0.lock()) {
             let rows = table
@@ -127,15 +131,18 @@ impl Callers {
             let (caller, prefix) = account
                 .caller_and_prefix()
                 .unwrap_or((OTHERS.to_owned(), &[]));
-            CallerUsage {
-                caller,
-                prefix: prefix.to_vec().into(),
-                requests: cost.requests,
-                writes: cost.writes,
-                received_bytes: cost.received_bytes,
-                sent_bytes: cost.sent_bytes,
-                microseconds: cost.time.as_micros().try_into().unwrap_or(u64::MAX),
-            }
+            let micros = |time: Duration| time.as_micros().try_into().unwrap_or(u64::MAX);
+            let mut row = CallerReport::default();
+            row.caller = caller;
+            row.prefix = prefix.to_vec().into();
+            row.requests = cost.requests;
+            row.writes = cost.writes;
+            row.received_bytes = cost.received_bytes;
+            row.sent_bytes = cost.sent_bytes;
+            row.microseconds = micros(cost.time);
+            row.queued_microseconds = micros(cost.queued);
+            row.refused = cost.refused;
+            row
         };
         sums.iter().map(row).collect()
     }

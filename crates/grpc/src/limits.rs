@@ -6,3 +6,5 @@ pub(crate) mod password_work;
 pub(crate) mod turns;
 pub(crate) mod unfinished;
 pub(crate) mod unsent;
+pub(crate) mod write_cost;
+pub(crate) mod write_window;

@@ -193,7 +193,10 @@ impl CallError {
 
     /// Whether a write has certainly had no effect.
     pub(crate) fn is_refusal(&self) -> bool {
-        self.is_denied() || self.is_too_large() || self.code == Code::InvalidArgument
+        self.is_denied()
+            || self.is_too_large()
+            || self.code == Code::InvalidArgument
+            || self.is(ApiError::TooManyRequests)
     }
 
     /// Whether the client must log in first.

@@ -18,6 +18,8 @@ pub struct QueueMetrics {
     pub refused_at_deadline: IntCounter,
     /// Requests for which the queues had no memory.
     pub refused_when_full: IntCounter,
+    /// Writes that found too many committed entries waiting to be applied.
+    pub refused_by_backlog: IntCounter,
 }
 
 impl QueueMetrics {
@@ -38,6 +40,7 @@ impl QueueMetrics {
             list_wait_seconds: waits.with_label_values(&["list"]),
             refused_at_deadline: refused.with_label_values(&["deadline"]),
             refused_when_full: refused.with_label_values(&["queue_full"]),
+            refused_by_backlog: refused.with_label_values(&["backlog"]),
         }
     }
 }

@@ -70,6 +70,8 @@ fn generate(proto: &Path, out: &Path) {
     let generator = tonic_prost_build::configure()
         .bytes(".")
         .skip_debug(SECRETS)
+        .message_attribute(".ferrod.usage.v1.UsageReport", "#[non_exhaustive]")
+        .message_attribute(".ferrod.usage.v1.CallerReport", "#[non_exhaustive]")
         .build_transport(false);
     generator.out_dir(out).compile_fds(descriptors).unwrap();
 }

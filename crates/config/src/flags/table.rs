@@ -53,6 +53,8 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Maximum number of operations in a transaction."),
     flag("max-request-bytes", FlagGroup::Member, Field::Unsigned(|o| &mut o.max_request_bytes),
         "Maximum size of a client request, in bytes."),
+    flag("max-inflight-write-bytes", FlagGroup::Member, Field::Unsigned(|o| &mut o.max_inflight_write_bytes),
+        "Maximum size of the writes that this member has proposed and not applied yet, with 1 KiB added\nfor each operation (0 means no limit). Further writes wait, and their callers take turns."),
     flag("max-concurrent-streams", FlagGroup::Member, Field::Unsigned32(|o| &mut o.max_concurrent_streams),
         "Maximum number of concurrent requests and streams on one client connection (0 means no limit)."),
     flag("grpc-keepalive-min-time", FlagGroup::Member, Field::Duration(|o| &mut o.grpc_keepalive_min_time),

@@ -28,6 +28,7 @@ const LINES: &str = r#"
 --backend-batch-limit=7
 --max-txn-ops=7
 --max-request-bytes=7
+--max-inflight-write-bytes=7
 --max-concurrent-streams=7
 --grpc-keepalive-min-time=7s
 --grpc-keepalive-interval=7s

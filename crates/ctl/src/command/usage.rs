@@ -23,7 +23,7 @@ pub(super) async fn run(args: Usage, session: &mut Session<'_, '_>) -> Result<()
         }
         let (client, style) = session.client(Timeout::FlagOrEnvironment).await?;
         let children = args.limit;
-        let report = client.usage(UsageRequest { prefix, children }).await;
+        let report = client.usage_report(UsageRequest { prefix, children }).await;
         let report = report.map_err(|error| reason(&error).map_or(error.into(), Error::Failed))?;
         return session.show(&PrefixRows(report), &style);
     }
@@ -32,7 +32,7 @@ pub(super) async fn run(args: Usage, session: &mut Session<'_, '_>) -> Result<()
     let (mut callers, mut failed) = (Callers::default(), false);
     for endpoint in endpoints(&settings, args.cluster || settings.cluster).await? {
         let client = settings.connect_to(&endpoint).await;
-        match async { client?.usage(UsageRequest::default()).await }.await {
+        match async { client?.usage_report(UsageRequest::default()).await }.await {
             Ok(report) => callers.add(report.callers),
             Err(error) => {
                 failed = true;

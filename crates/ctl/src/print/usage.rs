@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use bytes::Bytes;
-use ferrod_client::proto::usage::{CallerUsage, PrefixUsage, UsageResponse};
+use ferrod_client::proto::usage::{CallerReport, PrefixUsage, UsageReport};
 use ferrod_gotext::format_size;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -14,14 +14,14 @@ use super::{Printable, Style};
 use crate::directories::short_name;
 
 const PREFIX_COLUMNS: [&str; 4] = ["keys", "live", "history", "prefix"];
-const CALLER_COLUMNS: [&str; 7] = [
-    "requests", "writes", "received", "sent", "time", "caller", "prefix",
+const CALLER_COLUMNS: [&str; 9] = [
+    "requests", "writes", "received", "sent", "time", "queued", "refused", "caller", "prefix",
 ];
 
 /// A prefix and its largest children.
-pub(crate) struct PrefixRows(pub(crate) UsageResponse);
+pub(crate) struct PrefixRows(pub(crate) UsageReport);
 
-pub(crate) struct CallerRows(pub(crate) Vec<CallerUsage>);
+pub(crate) struct CallerRows(pub(crate) Vec<CallerReport>);
 
 /// Different names are shown differently, also if they are not UTF-8.
 fn shown(name: &Bytes) -> String {
@@ -125,6 +125,8 @@ impl CallerRows {
                 format_size(row.received_bytes),
                 format_size(row.sent_bytes),
                 format!("{:.1} s", row.microseconds as f64 / 1e6),
+                format!("{:.1} s", row.queued_microseconds as f64 / 1e6),
+                row.refused.to_string(),
                 shown(&row.caller.clone().into()),
                 shown_prefix(&row.prefix, hex),
             ]
@@ -134,11 +136,11 @@ impl CallerRows {
 
 impl Printable for CallerRows {
     fn simple(&self, style: &Style, out: &mut dyn Write) -> io::Result<()> {
-        write_columns(&CALLER_COLUMNS, 5, self.rows(style.hex), out)
+        write_columns(&CALLER_COLUMNS, 7, self.rows(style.hex), out)
     }
 
     fn json(&self, _: &Style) -> impl Serialize {
-        let one = |row: &CallerUsage| {
+        let one = |row: &CallerReport| {
             json!({
                 "caller": row.caller,
                 "prefix": Base64(&row.prefix),
@@ -147,6 +149,8 @@ impl Printable for CallerRows {
                 "received_bytes": row.received_bytes,
                 "sent_bytes": row.sent_bytes,
                 "microseconds": row.microseconds,
+                "queued_microseconds": row.queued_microseconds,
+                "refused": row.refused,
             })
         };
         self.0.iter().map(one).collect::<Value>()

@@ -94,7 +94,8 @@ impl Engine {
 
     /// The error of a request that was not applied in time. As in etcd, it names the likely cause:
     /// the leader has changed since the request began in `term`, or a connection was lost.
-    fn timeout_with_cause(&self, began: Duration, term: Term) -> ApiError {
+    #[doc(hidden)]
+    pub fn timeout_with_cause(&self, began: Duration, term: Term) -> ApiError {
         let soft = self.node.status().soft;
         let Some(leader) = soft.leader.known() else {
             return ApiError::Timeout;
@@ -250,6 +251,7 @@ impl Engine {
             _ => BACKLOG_MAX,
         };
         if state.committed.0 > state.applied.0 + max {
+            self.metrics.queue.refused_by_backlog.inc();
             return Err(ApiError::TooManyRequests.into());
         }
         Ok(())

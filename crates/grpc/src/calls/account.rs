@@ -24,6 +24,17 @@ impl Call {
             .count(name, address, subject.prefix, &cost);
     }
 
+    pub(super) fn count_refusal(&self) {
+        let prefix = Subject::of(self.rpc, self.request_bytes()).prefix;
+        let cost = Cost {
+            refused: 1,
+            ..Cost::default()
+        };
+        let (name, address) = self.caller();
+        self.worker.callers.count(name, address, prefix, &cost);
+        self.worker.services.refusals.count(name, address, prefix);
+    }
+
     /// The account for the messages of a stream.
     pub(super) fn account(&self) -> Account {
         let (name, address) = self.caller();
@@ -44,11 +55,11 @@ impl Call {
             address,
             prefix: Subject::of(self.rpc, message).prefix,
             bytes: CALL_BYTES + (self.options.header_bytes + message.len()) as u64,
-            refuse_at: self.options.timeout.map(|timeout| self.began + timeout / 2),
+            deadline: self.options.timeout.map(|timeout| self.began + timeout),
         }
     }
 
-    fn request_bytes(&self) -> &[u8] {
+    pub(super) fn request_bytes(&self) -> &[u8] {
         self.request.get().map_or(&[], |request| request)
     }
 

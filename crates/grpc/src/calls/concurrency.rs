@@ -21,6 +21,7 @@ use ferrod_proto::v3electionpb::{
     ProclaimResponse, ResignRequest, ResignResponse,
 };
 use ferrod_proto::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
+use ferrod_store::quota::txn_cost;
 use futures_util::stream;
 use http::{HeaderMap, Response};
 use prost::Message;
@@ -225,7 +226,15 @@ impl Api for InnerCalls {
     }
 
     async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, Status> {
-        self.unary(Rpc::Txn, &request).await
+        let joins = matches!(self.outer_call.rpc, Rpc::Lock | Rpc::ElectionCampaign);
+        if !joins || txn_cost(&request) > 0 {
+            return self.unary(Rpc::Txn, &request).await;
+        }
+        // It removes the key of a caller that has given up. If that were refused, the key would block
+        // all others for as long as its lease is renewed.
+        let client = InProcessClient::of_call(&self.outer_call).for_cleanup();
+        let response = client.unary(Rpc::Txn, &self.headers, &request).await;
+        response.map_err(without_code)
     }
 
     async fn grant_lease(&self, ttl: i64) -> Result<i64, Status> {
@@ -285,10 +294,10 @@ impl Events for InnerWatch {
 }
 
 /// Source: in etcd, errors of its API lose their code on the way through the inner client. Their
-/// texts remain.
+/// texts remain. A refusal by the fair queue keeps its code, as in all other calls.
 fn without_code(status: Status) -> Status {
     match ApiError::from_text(status.message()) {
+        Some(ApiError::TooManyRequests) | None => status,
         Some(error) => Status::unknown(error.text()),
-        None => status,
     }
 }

@@ -35,6 +35,7 @@ use super::{
     maintenance, range_stream, snapshot, status, timeline, usage, watch,
 };
 use crate::audit::{Audited, AuditedCall};
+use crate::callers::is_refusal;
 use crate::limits::connection::ConnectionLimits;
 use crate::limits::long_reads::SHORT_READ_BYTES;
 use crate::limits::unsent::{Headroom, SMALL_BYTES_MAX};
@@ -96,6 +97,8 @@ pub(super) enum CallKind {
     Plain,
     /// See [`AuditedCall::tentative`].
     Tentative,
+    /// Undoes a write that has had its turn, and needs none of its own.
+    Cleanup,
     /// The method at [`USAGE_PATH`]. It is admitted and recorded as [`Rpc::Status`].
     Usage,
     /// The same for [`TIMELINE_PATH`].
@@ -199,6 +202,9 @@ fn finish(call: &Call, record: CallRecord, answered: Answered) -> Response<Reply
         }
         Err(status) => {
             call.count_for_caller(0, took);
+            if is_refusal(&status) {
+                call.count_refusal();
+            }
             record.end(Err(&status), took);
             call.warn_if_slow(took, 0);
             reply::error(&status)
@@ -220,7 +226,7 @@ pub(crate) struct Call {
     pub(super) limits: Arc<ConnectionLimits>,
     pub(crate) options: CallOptions,
     pub(crate) rpc: Rpc,
-    kind: CallKind,
+    pub(super) kind: CallKind,
     /// Whether responses are compressed, as the requests may be.
     compresses: bool,
     pub(super) credentials: CallCredentials,

@@ -11,7 +11,7 @@ use std::task::{Context, Poll, ready};
 use bytes::{Buf, Bytes, BytesMut};
 use ferrod_framing::{PREFIX_BYTES, take_frame};
 use ferrod_metrics::Rpc;
-use ferrod_proto::usage::{UsageRequest, UsageResponse};
+use ferrod_proto::usage::{UsageReport, UsageRequest};
 use http::{HeaderMap, Response};
 use http_body::Body;
 use prost::Message;
@@ -70,6 +70,14 @@ impl InProcessClient {
         }
     }
 
+    /// See [`CallKind::Cleanup`].
+    pub(super) fn for_cleanup(self) -> InProcessClient {
+        InProcessClient {
+            kind: CallKind::Cleanup,
+            ..self
+        }
+    }
+
     /// Calls ferrod's own method for the usage of the store.
     ///
     /// # Errors
@@ -78,7 +86,7 @@ impl InProcessClient {
         &self,
         headers: &HeaderMap,
         request: &UsageRequest,
-    ) -> Result<UsageResponse, Status> {
+    ) -> Result<UsageReport, Status> {
         let client = InProcessClient {
             kind: CallKind::Usage,
             ..self.clone()

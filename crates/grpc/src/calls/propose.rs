@@ -1,4 +1,7 @@
-//! Proposes the requests of clients that go through the log.
+//! Proposes the requests of clients that go through the log, each when it has its turn.
+
+use std::sync::Arc;
+use std::time::Duration;
 
 use ferrod_proto::Code;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
@@ -17,11 +20,15 @@ use ferrod_proto::etcdserverpb::{
     LeaseRevokeRequest, LeaseRevokeResponse, PutRequest, PutResponse, ResponseHeader, TxnRequest,
     TxnResponse,
 };
+use ferrod_replica::ResponseMeter;
 use ferrod_requests::RequestError;
 use ferrod_store::Answer;
 use futures_util::FutureExt;
+use futures_util::future::Either;
 
-use super::dispatch::Call;
+use super::dispatch::{Call, CallKind};
+use crate::limits::write_cost::WriteCost;
+use crate::limits::write_window::WriteTurn;
 
 impl Call {
     /// Proposes a request of the user, waits until it is applied, and returns its response.
@@ -48,8 +55,52 @@ impl Call {
         &self,
         request: Request,
     ) -> impl Future<Output = Result<Answer, RequestError>> + Send {
+        self.propose_metered(request, None)
+    }
+
+    /// As [`Call::propose_any`], with a meter for the rows of the response.
+    pub(super) fn propose_metered<'c>(
+        &'c self,
+        request: Request,
+        meter: Option<&'c Arc<dyn ResponseMeter>>,
+    ) -> impl Future<Output = Result<Answer, RequestError>> + Send {
+        let window = &self.worker.services.write_window;
+        let turn = match WriteCost::of(&request, self.request_bytes().len()) {
+            Some(cost) if self.kind != CallKind::Cleanup => window.try_turn(cost).ok_or(cost),
+            _ => Ok(window.bypass()),
+        };
+        match turn {
+            Ok(turn) => Either::Left(self.propose_in(turn, request, self.options.timeout, meter)),
+            // Boxed, so that it takes no space in the futures of writes that need not wait.
+            Err(cost) => Either::Right(self.wait_and_propose(cost, request, meter).boxed()),
+        }
+    }
+
+    async fn wait_and_propose(
+        &self,
+        cost: WriteCost,
+        request: Request,
+        meter: Option<&Arc<dyn ResponseMeter>>,
+    ) -> Result<Answer, RequestError> {
+        let (engine, window) = (&self.worker.engine, &self.worker.services.write_window);
+        let queued = self.turn_request();
+        let latest = engine.clock.now() + engine.limits.request_timeout;
+        let deadline = queued.deadline.map_or(latest, |own| own.min(latest));
+        let turn = window.turn(queued, cost, deadline).await?;
+        let left = deadline.saturating_sub(engine.clock.now());
+        self.propose_in(turn, request, Some(left), meter).await
+    }
+
+    fn propose_in<'c>(
+        &'c self,
+        turn: WriteTurn<'c>,
+        request: Request,
+        timeout: Option<Duration>,
+        meter: Option<&'c Arc<dyn ResponseMeter>>,
+    ) -> impl Future<Output = Result<Answer, RequestError>> + Send {
         let (engine, completions) = (&self.worker.engine, &self.worker.completions);
-        engine.propose_as(&self.user, request, completions, self.options.timeout)
+        let proposed = engine.propose_metered(&self.user, request, completions, timeout, meter);
+        proposed.inspect(|outcome| turn.end(outcome.as_ref().err()))
     }
 }
 

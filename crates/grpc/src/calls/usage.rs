@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ferrod_mvcc::{KeyRange, Usage, View};
 use ferrod_proto::ApiError;
-use ferrod_proto::usage::{PrefixUsage, UsageRequest, UsageResponse};
+use ferrod_proto::usage::{PrefixUsage, UsageReport, UsageRequest};
 use ferrod_store::authorize::api_error;
 use tonic::Status;
 
@@ -18,7 +18,7 @@ const RETURNED_MAX: usize = 1000;
 /// Children that are looked at. So many take about a third of a second.
 const VISITED_MAX: usize = 200_000;
 
-pub(super) async fn report(call: &Call, request: UsageRequest) -> Result<UsageResponse, Status> {
+pub(super) async fn report(call: &Call, request: UsageRequest) -> Result<UsageReport, Status> {
     let (engine, services) = (&call.worker.engine, &call.worker.services);
     let is_root = engine
         .cluster
@@ -32,13 +32,11 @@ pub(super) async fn report(call: &Call, request: UsageRequest) -> Result<UsageRe
     let reporting = tokio::task::spawn_blocking(move || {
         let _permit = permit;
         let count = RETURNED_MAX.min(request.children as usize);
-        let (children, incomplete) = largest_children(&view, &request.prefix, count);
-        UsageResponse {
-            total: Some(of(&request.prefix, total(&view, &request.prefix))),
-            children,
-            incomplete,
-            callers: Callers::report(tables.iter().map(Arc::as_ref)),
-        }
+        let mut report = UsageReport::default();
+        (report.children, report.incomplete) = largest_children(&view, &request.prefix, count);
+        report.total = Some(of(&request.prefix, total(&view, &request.prefix)));
+        report.callers = Callers::report(tables.iter().map(Arc::as_ref));
+        report
     });
     reporting.await.map_err(|_| status::of(ApiError::Stopped))
 }

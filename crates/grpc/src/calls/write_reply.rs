@@ -35,14 +35,7 @@ impl Call {
             Box::pin(unsent.room(Headroom::Much)).await;
         }
         let rows: Arc<dyn ResponseMeter> = Arc::new(unsent.begin());
-        let (completions, timeout) = (&self.worker.completions, self.options.timeout);
-        let proposed = engine.propose_metered(
-            &self.user,
-            request.into_request(),
-            completions,
-            timeout,
-            Some(&rows),
-        );
+        let proposed = self.propose_metered(request.into_request(), Some(&rows));
         let mut response = match proposed.await? {
             Answer::TooLong(_) => return Err(status::applied_without_response()),
             answer => Q::response_in(answer).ok_or_else(mismatched)?,

@@ -29,8 +29,8 @@ pub(crate) struct TurnRequest<'c> {
     pub(crate) prefix: &'c [u8],
     /// Its memory. With 0 it stays in a full queue.
     pub(crate) bytes: u64,
-    /// When half of its timeout is over, by the clock of the engine.
-    pub(crate) refuse_at: Option<Duration>,
+    /// When its timeout is over, by the clock of the engine.
+    pub(crate) deadline: Option<Duration>,
 }
 
 /// Counts a wait when it is dropped, so also that of a cancelled call.
@@ -52,7 +52,7 @@ impl<'c> TurnRequest<'c> {
     pub(crate) fn never_refused(self) -> TurnRequest<'c> {
         TurnRequest {
             bytes: 0,
-            refuse_at: None,
+            deadline: None,
             ..self
         }
     }
@@ -67,7 +67,7 @@ impl<'c> TurnRequest<'c> {
             return Ok(turn);
         }
         let _timer = self.time_wait(&self.engine.metrics.queue.list_wait_seconds);
-        let turn = self.wait_until(&mut waiting, self.refuse_at).await;
+        let turn = self.wait_until(&mut waiting, self.halfway()).await;
         turn.map_err(|reason| self.refuse(reason))
     }
 
@@ -82,6 +82,11 @@ impl<'c> TurnRequest<'c> {
             histogram,
             since: self.engine.clock.now(),
         }
+    }
+
+    /// When a wait that begins now must end, so that as much time is left to execute the request.
+    pub(crate) fn halfway(&self) -> Option<Duration> {
+        Some((self.engine.clock.now() + self.deadline?) / 2)
     }
 
     /// After [`NoTurn::Deadline`] the request still has its place.

@@ -79,7 +79,13 @@ impl V2Error {
     }
 
     pub(super) fn status(&self) -> StatusCode {
-        self.fault.status()
+        match self.fault {
+            // The API has no number for it.
+            V2Fault::RaftError if self.cause == ApiError::TooManyRequests.text() => {
+                StatusCode::TOO_MANY_REQUESTS
+            }
+            fault => fault.status(),
+        }
     }
 
     /// The body of the response, a line of JSON.

@@ -151,8 +151,11 @@ async fn attempt<C: V3Calls>(
         return Ok(None);
     };
     if change.options.ttl == Some(0) {
-        // The key expires immediately.
-        calls.revoke(lease).await?;
+        // The key expires immediately, or else with its lease: a refusal would deny that it was written.
+        match calls.revoke(lease).await {
+            Err(error) if error.is(ApiError::TooManyRequests) => {}
+            revoked => revoked?,
+        }
     }
     Ok(Some(written(calls, change, state, &response, lifetime)))
 }

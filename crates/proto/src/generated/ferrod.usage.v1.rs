@@ -57,6 +57,44 @@ pub struct CallerUsage {
     #[prost(uint64, tag = "7")]
     pub microseconds: u64,
 }
+/// All that Report sends. UsageResponse and CallerUsage decode a part of it: their Rust types cannot
+/// gain fields. The fields with the same numbers are described there.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct UsageReport {
+    #[prost(message, optional, tag = "1")]
+    pub total: ::core::option::Option<PrefixUsage>,
+    #[prost(message, repeated, tag = "2")]
+    pub children: ::prost::alloc::vec::Vec<PrefixUsage>,
+    #[prost(bool, tag = "3")]
+    pub incomplete: bool,
+    #[prost(message, repeated, tag = "4")]
+    pub callers: ::prost::alloc::vec::Vec<CallerReport>,
+}
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CallerReport {
+    #[prost(string, tag = "1")]
+    pub caller: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub prefix: ::prost::bytes::Bytes,
+    #[prost(uint64, tag = "3")]
+    pub requests: u64,
+    #[prost(uint64, tag = "4")]
+    pub writes: u64,
+    #[prost(uint64, tag = "5")]
+    pub received_bytes: u64,
+    #[prost(uint64, tag = "6")]
+    pub sent_bytes: u64,
+    #[prost(uint64, tag = "7")]
+    pub microseconds: u64,
+    /// How long the requests have waited for their turns.
+    #[prost(uint64, tag = "8")]
+    pub queued_microseconds: u64,
+    /// The requests that were refused because of overload, or by a quota that raises no alarm.
+    #[prost(uint64, tag = "9")]
+    pub refused: u64,
+}
 /// Times are microseconds since 1970, by the clock of the answering member.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RevisionAtRequest {

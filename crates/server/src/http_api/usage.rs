@@ -5,7 +5,7 @@ use ferrod_grpc::internal::InProcessClient;
 use ferrod_grpc::internal::reply::{self, ReplyBody};
 use ferrod_http::DrainedBody;
 use ferrod_http::reply::{JSON, only_get};
-use ferrod_proto::usage::{CallerUsage, PrefixUsage, UsageRequest};
+use ferrod_proto::usage::{CallerReport, PrefixUsage, UsageRequest};
 use http::header::CACHE_CONTROL;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use percent_encoding::percent_decode_str;
@@ -61,7 +61,7 @@ fn of_prefix(usage: &PrefixUsage) -> Value {
     })
 }
 
-fn of_caller(usage: &CallerUsage) -> Value {
+fn of_caller(usage: &CallerReport) -> Value {
     json!({
         "caller": usage.caller,
         "prefix": BASE64_STANDARD.encode(&usage.prefix),
@@ -70,5 +70,7 @@ fn of_caller(usage: &CallerUsage) -> Value {
         "received_bytes": usage.received_bytes,
         "sent_bytes": usage.sent_bytes,
         "microseconds": usage.microseconds,
+        "queued_microseconds": usage.queued_microseconds,
+        "refused": usage.refused,
     })
 }

@@ -55,6 +55,7 @@ pub(super) fn start(
 ) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     tasks.spawn(end_waits(engine.clone()).boxed());
+    tasks.spawn(services.clone().run_upkeep(engine.clone()).boxed());
     tasks.spawn(leases::expire(engine.clone()).boxed());
     tasks.spawn(disarm_removed_members(engine.clone()).boxed());
     tasks.spawn(watch_descriptors().boxed());

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use ferrod_client::Client;
-use ferrod_client::proto::usage::{CallerUsage, UsageRequest};
+use ferrod_client::proto::usage::{CallerReport, UsageRequest};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
@@ -53,7 +53,7 @@ impl Reports {
             asking.spawn(async move {
                 (
                     at,
-                    timeout(TIMEOUT, client.usage(UsageRequest::default())).await,
+                    timeout(TIMEOUT, client.usage_report(UsageRequest::default())).await,
                 )
             });
         }
@@ -81,7 +81,7 @@ impl Reports {
 /// The work of callers within some time.
 #[derive(Debug, Default)]
 pub(super) struct CallerRates {
-    pub(super) rows: Vec<CallerUsage>,
+    pub(super) rows: Vec<CallerReport>,
     pub(super) seconds: f64,
     /// The endpoints that have not reported theirs.
     pub(super) missing: Vec<String>,

@@ -166,22 +166,29 @@ fn keys(hottest: &Hottest, height: usize) -> Table<'static> {
 fn by_caller(callers: &CallerRates, height: usize) -> Table<'static> {
     let rate = |count: u64| count as f64 / callers.seconds;
     let rows = callers.rows.iter().take(height).map(|row| {
-        let mean = (row.requests > 0).then(|| row.microseconds as f64 / row.requests as f64 / 1e3);
+        let mean = |micros: u64| match row.requests {
+            0 => "-".to_owned(),
+            requests => format!("{:.1}ms", micros as f64 / requests as f64 / 1e3),
+        };
         let numbers = [
             number(rate(row.requests)),
             format_size(rate(row.received_bytes) as u64),
             format_size(rate(row.sent_bytes) as u64),
-            mean.map_or("-".to_owned(), |millis| format!("{millis:.1}ms")),
+            mean(row.microseconds),
+            mean(row.queued_microseconds),
+            number(rate(row.refused)),
         ];
         let names = [row.caller.clone().into(), row.prefix.clone()];
         let names = names.map(|name| Cell::from(short_name(&name, &Bytes::new())));
         Row::new(numbers.map(right).into_iter().chain(names))
     });
-    let numbers = ["CALLS/S", "IN/S", "OUT/S", "MEAN"].map(|name| right(name.to_owned()));
+    let numbers = ["CALLS/S", "IN/S", "OUT/S", "MEAN", "QUEUED", "REFUSED/S"]
+        .map(|name| right(name.to_owned()));
     let header = numbers
         .into_iter()
         .chain(["CALLER", "PREFIX"].map(Cell::from));
-    let widths = [Constraint::Length(10); 4]
+    let widths = [7, 6, 6, 8, 8, 9]
+        .map(Constraint::Length)
         .into_iter()
         .chain([Constraint::Fill(1); 2]);
     Table::new(rows, widths).header(Row::new(header).style(Style::new().bold()))

@@ -145,6 +145,7 @@ pub(super) fn start(
         audit_log,
         tracer,
         ServingState::new(config.gates.is_enabled(Gate::StopGRPCServiceOnDefrag)),
+        config.inflight_write_bytes_max,
     );
     let ids = RequestIds::new(shared.member, millis);
     let fatal = shared.fatal.clone();
