@@ -30,6 +30,7 @@ pub(crate) use self::workers::{FetchLoop, Workers, lock};
 use self::writer::WriteJob;
 pub(crate) use self::writer::{LogWriter, WriteLoop};
 use crate::events::NodeEvent;
+use crate::machine::Monitor;
 use crate::status::SharedStatus;
 use crate::{
     Action, Core, DropReason, Error, Input, LogBatch, LogIndex, MemberId, NodeLimits, Observer,
@@ -37,7 +38,7 @@ use crate::{
     SoftState, StateMachine, Timing, Transport,
 };
 
-/// Election timeouts that one step of the state machine may take before the leadership is
+/// Election timeouts for which the state machine may stand still before the leadership is
 /// transferred.
 const APPLY_PATIENCE: u32 = 3;
 
@@ -75,6 +76,7 @@ pub(crate) struct Driver<S, T> {
     /// When to campaign in place of a leader whose connections have closed.
     campaign_at: Option<Duration>,
     stalls: Stalls,
+    monitor: Option<Arc<dyn Monitor>>,
     commits: CommitWatch,
     latencies: EntryLatencies,
     /// Until when a stopping member waits for another one to lead; `None` while it does not stop.
@@ -95,6 +97,7 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
         timing: Timing,
         limits: NodeLimits,
     ) -> Driver<S, T> {
+        let monitor = lock(&workers.applier).monitor();
         Driver {
             core,
             workers,
@@ -114,7 +117,8 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
             applies: VecDeque::new(),
             next_tick: Duration::ZERO,
             campaign_at: None,
-            stalls: Stalls::default(),
+            stalls: Stalls::new(monitor.clone()),
+            monitor,
             commits: CommitWatch::default(),
             latencies: EntryLatencies::default(),
             successor_deadline: None,
@@ -479,7 +483,12 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
             Action::InstallSnapshot(snapshot) => {
                 self.applies.push_back(ApplyJob::Install(snapshot));
             }
-            Action::Persist(batch) => self.writes.push(batch),
+            Action::Persist(batch) => {
+                if let Some(monitor) = self.monitor.as_ref().filter(|_| self.leads()) {
+                    monitor.appending(&batch.entries);
+                }
+                self.writes.push(batch);
+            }
             Action::Apply(entries) => self.applies.push_back(ApplyJob::Entries(entries)),
             Action::CheckChange(change) => self.applies.push_back(ApplyJob::Check(change)),
             Action::ApplyChange(change) => self.applies.push_back(ApplyJob::Change(change)),

@@ -86,3 +86,9 @@ pub use recovery::{
 };
 pub use refusal::Refusal;
 pub use status::{Progress, ProgressCallback, Status};
+
+/// What only connects the crates of ferrod. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::machine::Monitor;
+}

@@ -1,5 +1,6 @@
 //! The traits that users of this crate implement: state machine, transport and observer.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -60,6 +61,25 @@ pub trait StateMachine: Send + 'static {
     fn role_changed(&mut self, state: SoftState) {
         let _ = state;
     }
+
+    /// The part of the state machine that the node may call while entries are applied. Called once.
+    #[doc(hidden)]
+    fn monitor(&self) -> Option<Arc<dyn Monitor>> {
+        None
+    }
+}
+
+/// The part of a state machine that answers while the rest is busy. It must not block.
+pub trait Monitor: Send + Sync {
+    /// This member leads, and appends these entries to its log. No member has applied those of its
+    /// own term.
+    fn appending(&self, entries: &[Entry]);
+
+    /// The number of entries that the state machine has begun to apply.
+    fn entries_begun(&self) -> u64;
+
+    /// The processor time of the thread that applies an entry now, if there is one and that is known.
+    fn processor_time(&self) -> Option<Duration>;
 }
 
 /// Sends messages and snapshots to the peers. Called on the node thread, or on one that takes its

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::workers::{StepResult, Workers, after_job, lock, without_job};
 use crate::events::{EventSender, NodeEvent};
+use crate::machine::Monitor;
 use crate::queue::QueueReceiver;
 use crate::status::SharedStatus;
 use crate::{
@@ -120,6 +121,10 @@ pub(crate) struct Applier<S> {
 impl<S: StateMachine> Applier<S> {
     pub(crate) fn new(machine: S, status: Arc<SharedStatus>) -> Applier<S> {
         Applier { machine, status }
+    }
+
+    pub(crate) fn monitor(&self) -> Option<Arc<dyn Monitor>> {
+        self.machine.monitor()
     }
 
     /// Does a small step of idle work. Returns whether there is more.
