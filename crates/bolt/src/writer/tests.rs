@@ -111,3 +111,13 @@ fn a_file_with_other_rows_than_planned_is_an_error() {
     writer.row(b"b", b"1").unwrap();
     assert_eq!(writer.finish(), Err(WriteError::Unplanned));
 }
+
+#[test]
+fn long_rows_waste_little_of_their_pages() {
+    for bytes in [4100, 5000, 8200, 13_000, 70_000] {
+        let rows = (0..200_u8).map(|key| (vec![key], vec![key; bytes]));
+        let buckets = BTreeMap::from([(b"long".to_vec(), rows.collect())]);
+        check(&buckets);
+        assert!(plan(&buckets).file_bytes() < 220 * bytes as u64, "{bytes}");
+    }
+}

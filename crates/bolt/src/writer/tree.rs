@@ -1,8 +1,8 @@
 //! Packs the rows of a bucket into pages, from left to right.
 //!
 //! A page is complete when the next element does not fit. Its first key and its id then go to the
-//! page above it. A row that needs more than one page gets as many as it needs. Following rows fill
-//! the rest of the last one, except behind a large value, which is written at once.
+//! page above it. A row that needs more than one page gets as many as it needs. Following rows join
+//! it until little of the last page is wasted.
 
 use bytes::BytesMut;
 
@@ -11,8 +11,10 @@ use crate::page::{
     BRANCH, BranchElement, ELEMENT_BYTES, LEAF, LeafElement, PAGE_HEADER_BYTES, PageHeader,
 };
 
-/// Values from this length on are copied only once, into the output.
+/// Values from this length on are copied only once, into the output, if they can end their leaf.
 const LARGE_VALUE_BYTES: usize = 2 * PAGE_BYTES;
+/// A leaf of several pages grows until at most one of so many parts of it is unused.
+const UNUSED_PARTS: usize = 16;
 
 /// A value, or in a plan only its length.
 #[derive(Debug, Clone, Copy)]
@@ -84,7 +86,7 @@ impl Pages {
             let header = PageHeader {
                 id,
                 flags,
-                // Only the first element is longer than a page, so there are at most 241.
+                // A leaf of `UNUSED_PARTS` pages grows no further, so there are a few thousand at most.
                 count: page.elements.len() as u16,
                 overflow: pages as u32 - 1,
             };
@@ -136,7 +138,7 @@ impl Tree {
         let value_bytes = value.len() as u32;
         self.add(0, Content::Value { flags, value_bytes }, key, pages);
         let leaf = &mut self.levels[0];
-        if value.len() < LARGE_VALUE_BYTES {
+        if value.len() < LARGE_VALUE_BYTES || leaf.is_wasteful() {
             leaf.data.extend_from_slice(value.bytes());
         } else {
             leaf.written = Some(pages.add(leaf, flags_of(0), value.bytes()));
@@ -170,7 +172,8 @@ impl Tree {
         // With a single child, a branch would only add a level.
         let elements_min = if level == 0 { 1 } else { 2 };
         let page = &self.levels[level];
-        if page.elements.len() >= elements_min && !page.has_room(element) {
+        let grows = level == 0 && page.is_wasteful();
+        if page.elements.len() >= elements_min && !page.has_room(element) && !grows {
             self.complete(level, pages);
         }
         self.levels[level].push(element, key);
@@ -262,6 +265,12 @@ impl Page {
     fn has_room(&self, element: Element) -> bool {
         let bytes = self.bytes + ELEMENT_BYTES + element.data_bytes();
         self.written.is_none() && bytes <= self.bytes.next_multiple_of(PAGE_BYTES)
+    }
+
+    /// Whether it has overflow pages, and leaves too much of the last one unused.
+    fn is_wasteful(&self) -> bool {
+        let whole = self.bytes.next_multiple_of(PAGE_BYTES);
+        whole > PAGE_BYTES && whole - self.bytes > whole / UNUSED_PARTS
     }
 
     /// Adds an element with its key. The caller adds the value.
