@@ -4,6 +4,9 @@
 //! wait of its own. So while reads are *cold*, the pages of a row are requested together, and scans
 //! request those of the next rows. Whether they are cold is found by asking the kernel, after every
 //! few rows, whether this thread has read from the disk.
+//!
+//! Cold reads cost a change of thread each, so they last in proportion to what was read: a single
+//! page that was missing is soon forgotten.
 
 #[cfg_attr(not(target_os = "linux"), path = "page_cache/plain.rs")]
 #[cfg_attr(target_os = "linux", path = "page_cache/linux.rs")]
@@ -12,13 +15,18 @@ mod system;
 use std::cell::Cell;
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Rows between two questions to the kernel. A thread that must not wait reads at most so many cold
 /// ones.
 const SAMPLE_ROWS: u32 = 16;
-/// Reads are warm again after this many rows in a row that were in memory.
-const WARM_AFTER_ROWS: u32 = 4096;
+/// Reads stay cold for this many rows for each block of 512 bytes from the disk. No block has more
+/// rows, so a scan stays cold while it passes the pages that it has requested.
+const COLD_ROWS_PER_BLOCK: u64 = 16;
+/// Blocks of a page. Some file systems count only the wait for it.
+const BLOCKS_MIN: u64 = 8;
+/// Reads are warm at the latest after this many rows in a row that were in memory.
+const COLD_ROWS_MAX: u64 = 4096;
 /// Requests of a scan grow to this size while it reads neighbouring pages.
 const WINDOW_BYTES_MAX: usize = 512 << 10;
 /// Pages count as neighbours across a gap of this size.
@@ -37,7 +45,7 @@ thread_local! {
 #[derive(Debug, Default)]
 pub(super) struct Temperature {
     /// Rows that must still be found in memory.
-    cold_rows: AtomicU32,
+    cold_rows: AtomicU64,
 }
 
 impl Temperature {
@@ -53,14 +61,18 @@ impl Temperature {
         }
         let reads = system::disk_reads();
         SAMPLE.set((SAMPLE_ROWS - 1, Some(reads)));
-        if before.is_some_and(|before| reads > before) {
-            self.cold_rows.store(WARM_AFTER_ROWS, Ordering::Relaxed);
-        } else if self.is_cold() {
-            let fewer = |rows: u32| rows.checked_sub(SAMPLE_ROWS);
-            let _is_warm = self
-                .cold_rows
-                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, fewer);
-        }
+        self.note_sample(before.map_or(0, |before| reads.saturating_sub(before)));
+    }
+
+    /// Notes how many blocks a thread has read from the disk for its last [`SAMPLE_ROWS`] rows.
+    fn note_sample(&self, blocks: u64) {
+        let next = |rows: u64| match blocks {
+            0 => (rows > 0).then(|| rows.saturating_sub(SAMPLE_ROWS.into())),
+            _ => Some(COLD_ROWS_MAX.min(rows + blocks.max(BLOCKS_MIN) * COLD_ROWS_PER_BLOCK)),
+        };
+        let _stays_warm = self
+            .cold_rows
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
     }
 }
 
@@ -132,5 +144,34 @@ impl Drop for ReadAhead {
         if self.requested_bytes >= DEMOTED_BYTES_MIN {
             self.requested.drain(..).for_each(system::demote);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The rows that must be found in memory after samples with so many blocks from the disk.
+    fn cold_rows_after(samples: &[u64]) -> u32 {
+        let temperature = Temperature::default();
+        for &blocks in samples {
+            temperature.note_sample(blocks);
+        }
+        let mut rows = 0;
+        while temperature.is_cold() {
+            temperature.note_sample(0);
+            rows += SAMPLE_ROWS;
+        }
+        rows
+    }
+
+    #[test]
+    fn reads_stay_cold_in_proportion_to_what_the_disk_has_read() {
+        assert_eq!(cold_rows_after(&[0]), 0);
+        assert_eq!(cold_rows_after(&[1]), 128);
+        assert_eq!(cold_rows_after(&[8]), 128);
+        assert_eq!(cold_rows_after(&[8, 0, 24]), 496);
+        assert_eq!(cold_rows_after(&[0, 0, 0, 8].repeat(100)), 4096);
+        assert_eq!(cold_rows_after(&[WINDOW_BYTES_MAX as u64 / 512]), 4096);
     }
 }

@@ -17,7 +17,7 @@ pub(super) fn page_bytes() -> usize {
     usize::try_from(*BYTES).unwrap_or(4096)
 }
 
-/// Returns a number that grows whenever this thread reads from a disk, or waits for a page.
+/// Returns the blocks of 512 bytes that this thread has read from a disk, plus its waits for a page.
 pub(super) fn disk_reads() -> u64 {
     // SAFETY: the structure consists of numbers, and the call only fills it.
     let usage = unsafe {
