@@ -73,6 +73,12 @@ impl Reader {
         work_limit.sufficed().then_some(result)
     }
 
+    /// Returns the work that the reads of the running [`Reader::within`] have done so far, in the
+    /// unit of [`WorkLimit`].
+    pub fn work_spent(&self) -> u64 {
+        self.work_limit.spent()
+    }
+
     /// Reads a range, and calls `sink` with its rows in the requested order.
     ///
     /// If rows of `view` were compacted meanwhile, a read at the current revision uses the newest

@@ -14,6 +14,8 @@ use crate::Error;
 pub struct WorkLimit {
     /// The remaining work, or `None` once a read has exceeded the limit.
     left: Cell<Option<u64>>,
+    /// The work so far, also after the limit was exceeded.
+    spent: Cell<u64>,
     canceled: Option<Arc<AtomicBool>>,
     /// Whether the read runs on a thread that others wait for.
     is_urgent: bool,
@@ -31,6 +33,7 @@ impl WorkLimit {
     pub fn of(bytes: u64) -> WorkLimit {
         WorkLimit {
             left: Cell::new(Some(bytes)),
+            spent: Cell::new(0),
             canceled: None,
             is_urgent: false,
             may_wait: true,
@@ -64,6 +67,10 @@ impl WorkLimit {
         }
     }
 
+    pub(crate) fn spent(&self) -> u64 {
+        self.spent.get()
+    }
+
     pub(crate) fn is_urgent(&self) -> bool {
         self.is_urgent
     }
@@ -89,6 +96,7 @@ impl WorkLimit {
             .canceled
             .as_ref()
             .is_some_and(|flag| flag.load(Ordering::Relaxed));
+        self.spent.set(self.spent.get().saturating_add(work));
         let left = self.left.get().and_then(|left| left.checked_sub(work));
         self.left.set(left.filter(|_| !is_canceled));
         self.check()
@@ -182,6 +190,7 @@ mod tests {
             while reader.range(&view, &all, &mut |_| {}).is_ok() {
                 reads += 1;
             }
+            assert!((900_000..1_010_000).contains(&reader.work_spent()));
         });
         assert!(done.is_none());
         assert!((5..20).contains(&reads), "{reads}");
