@@ -4,6 +4,8 @@
 //! transaction are the state at its applied index, even if they are read in later transactions. It
 //! is only necessary that no row is deleted meanwhile: see `pause`.
 
+mod lengths;
+
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,6 +29,8 @@ pub struct Export {
     shared: Arc<SharedState>,
     pause: PauseId,
     head: ExportHead,
+    /// Number of rows in [`Bucket::Key`].
+    rows: usize,
     compresses: bool,
     /// The key of the next row to visit, and the key at which to stop.
     low: Vec<u8>,
@@ -78,6 +82,7 @@ impl Views {
                 revision: 0,
                 small_rows: Vec::new(),
             },
+            rows: 0,
             low: Vec::new(),
             high: Vec::new(),
         };
@@ -105,6 +110,7 @@ impl Export {
             revision: newest_main.max(marks.scheduled).max(marks.finished).max(1),
             small_rows: small_rows(&*read_txn)?,
         };
+        self.rows = read_txn.count(Bucket::Key)? as usize;
         self.high = after(newest);
         Ok(())
     }

@@ -1,8 +1,8 @@
 //! Backups: the files that `etcdctl snapshot save` writes and `etcdutl snapshot restore` reads.
 //!
 //! Such a file is a bbolt database with etcd's buckets, followed by its SHA-256. Its length is
-//! known before its first byte, because the rows of an export do not change: they are passed once
-//! for their lengths, and once for their content.
+//! known before its first byte, because the rows of an export do not change: their lengths give
+//! the plan of the file.
 
 mod checksum;
 mod verifier;
@@ -21,7 +21,6 @@ pub use verifier::BackupVerifier;
 const PIECE_BYTES: usize = 32 << 10;
 /// Rows are read in steps, so that no read transaction lasts long.
 const STEP_BYTES: usize = 256 << 10;
-const STEP_ROWS: usize = 50_000;
 /// Space for the pages of one step, which are not always full.
 const OUTPUT_BYTES: usize = 2 * STEP_BYTES;
 
@@ -84,7 +83,6 @@ impl Backup {
         restore_long_names(&mut small_rows);
         let storage_version = add_storage_version(&mut small_rows);
         let plan = plan(&mut export, &small_rows)?;
-        export.seek(None);
         Ok(Backup {
             export,
             small_rows,
@@ -171,8 +169,6 @@ impl Backup {
                 }
             })?;
             written?;
-            // Other threads may run after each step, as in the checksum's thread.
-            std::thread::yield_now();
             if more {
                 return Ok(());
             }
@@ -273,7 +269,7 @@ fn plan_keys(export: &mut Export, planner: &mut FilePlanner) -> Result<(), Error
             planned = planner.row(key, value_bytes);
         }
     };
-    while export.step_lengths(STEP_ROWS, &mut add)? {}
+    export.lengths(&mut add)?;
     Ok(planned?)
 }
 
