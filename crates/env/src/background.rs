@@ -1,16 +1,16 @@
 //! Runs work on separate threads so that it does not delay requests of clients.
+//!
+//! These threads have the normal priority, and their work must not yield the processor. Either would
+//! give way to every other process without a bound, while a client waits for the result, or others for
+//! a view or a lock that the work holds. Work that can wait pauses between its steps instead.
 
 use std::future::Future;
 use std::sync::LazyLock;
 
 use tokio::sync::oneshot;
 
-/// Niceness of these threads. If all processors are busy, such a thread gets about a tenth of the
-/// time of another one.
-const NICENESS: i32 = 10;
-
-/// Runs `work` on a new thread with a lower priority and this name, which has at most 15 bytes. Threads that it creates
-/// inherit the priority. Returns `None` if the thread cannot be created.
+/// Runs `work` on a new thread with this name, which has at most 15 bytes. Returns `None` if the
+/// thread cannot be created.
 ///
 /// The work begins immediately, and continues if the future is dropped.
 pub fn run<T: Send + 'static>(
@@ -20,7 +20,6 @@ pub fn run<T: Send + 'static>(
     let (tell, told) = oneshot::channel();
     let thread = std::thread::Builder::new().name(name.to_owned());
     let started = thread.spawn(move || {
-        lower_priority();
         // The caller may not wait any more.
         let _gone = tell.send(work());
     });
@@ -35,8 +34,8 @@ pub const DISK_THREADS: usize = 16;
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// Runs short `work` that mostly waits for the disk, on one of a few threads with the normal
-/// priority. They start when they are first needed, and stay. Without any, the caller does the work.
+/// Runs short `work` that mostly waits for the disk, on one of a few threads. They start when they
+/// are first needed, and stay. Without any, the caller does the work.
 pub fn wait_for_disk<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> impl Future<Output = Option<T>> {
@@ -59,16 +58,16 @@ pub fn wait_for_disk<T: Send + 'static>(
     async { told.await.ok() }
 }
 
-/// Lowers the priority of the calling thread.
-fn lower_priority() {
-    if let Err(error) = crate::process::lower_priority(NICENESS) {
-        tracing::debug!(%error, "failed to lower the priority of a thread");
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn work_has_the_priority_of_its_caller() {
+        let niceness = || rustix::process::getpriority_process(None).unwrap();
+        assert_eq!(run("background", niceness).await, Some(niceness()));
+    }
 
     #[tokio::test]
     async fn work_runs_on_a_thread_with_this_name() {

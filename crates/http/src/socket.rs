@@ -135,7 +135,7 @@ impl Socket {
         }
     }
 
-    /// While this flag is set, other connections of the thread, and other threads, may run after
+    /// While this flag is set, other connections of the thread may run after
     /// every 64 KiB of large writes. This is for long streams, because it costs some throughput.
     #[must_use]
     pub fn let_others_run_if(self, flag: Arc<AtomicBool>) -> Socket {
@@ -312,13 +312,12 @@ impl Transport {
     }
 }
 
-/// Ends the turn of this task and this thread if they have written much. The scheduler alone may
-/// let threads wait for some milliseconds, because it looks for them only at its next tick.
+/// Ends the turn of this task if it has written much.
 fn let_others_run(cx: &mut Context<'_>, written: usize) {
     for _ in 0..written * TASK_BUDGET / TURN_BYTES {
         // Without a budget, the next write is pending until other tasks have run.
         if pin!(consume_budget()).poll(cx).is_pending() {
-            return std::thread::yield_now();
+            return;
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `Maintenance.Snapshot`: a backup of this member as a stream.
 //!
-//! A thread with low priority reads the backup, a few frames ahead of the client. A client that
+//! A thread of its own reads the backup, a few frames ahead of the client. A client that
 //! reads slowly delays only this thread. One that stops reading loses its stream after a while,
 //! because the deletes of compactions wait for it.
 

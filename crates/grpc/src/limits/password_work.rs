@@ -1,4 +1,4 @@
-//! Hashes and compares passwords, on a few threads with a lower priority.
+//! Hashes and compares passwords, on a few threads.
 //!
 //! Each time takes tens of milliseconds of a processor, on purpose. So a client that guesses
 //! passwords delays no other requests, and hardly the logins of others:

@@ -18,10 +18,6 @@ use super::ConnectionServer;
 use ferrod_grpc::EtcdService;
 use ferrod_grpc::internal::{self, Worker, WorkerRuntime};
 
-/// Niceness of the threads for long reads. If all processors are busy, such a thread gets about a
-/// quarter of the time of another one.
-const READ_NICENESS: i32 = 6;
-
 /// The runtimes that serve clients.
 pub(crate) struct Runtimes {
     slots: Vec<RuntimeSlot>,
@@ -55,7 +51,6 @@ impl Runtimes {
                 .enable_all()
                 // The threads for blocking work, see `long_reads`.
                 .thread_name("read")
-                .on_thread_start(lower_priority)
                 .build()?;
             let (connections, inbox) = unbounded_channel();
             let open = Arc::new(AtomicUsize::new(0));
@@ -196,12 +191,5 @@ impl ConnectionGuard {
 impl Drop for ConnectionGuard {
     fn drop(&mut self) {
         self.open.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
-/// Lowers the priority of the calling thread.
-fn lower_priority() {
-    if let Err(error) = ferrod_env::process::lower_priority(READ_NICENESS) {
-        tracing::debug!(%error, "failed to lower the priority of a thread");
     }
 }

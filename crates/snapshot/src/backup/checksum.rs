@@ -3,7 +3,7 @@
 
 use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};
-use std::thread::{JoinHandle, yield_now};
+use std::thread::JoinHandle;
 
 use bytes::Bytes;
 use ferrod_checksum::DIGEST_BYTES;
@@ -12,9 +12,6 @@ use sha2::{Digest as _, Sha256};
 /// Number of additions that may wait for the thread, so that it has work while the reading thread
 /// waits for a processor.
 const WAITING_MAX: usize = 8;
-/// Other threads may run after this many bytes, which take 0.05 ms. The scheduler alone may let them
-/// wait until its next tick, some milliseconds later.
-const TURN_BYTES: usize = 64 << 10;
 
 /// The checksum of the bytes so far. If it is dropped, the thread ends.
 #[derive(Debug)]
@@ -24,16 +21,13 @@ pub(super) struct Checksum {
 }
 
 impl Checksum {
-    /// Starts the thread, which inherits the priority of the caller.
+    /// Starts the thread.
     pub(super) fn begin() -> io::Result<Checksum> {
         let (bytes, waiting) = sync_channel::<Bytes>(WAITING_MAX);
         let hash = move || {
             let mut digest = Sha256::new();
             for next in &waiting {
-                for part in next.chunks(TURN_BYTES) {
-                    digest.update(part);
-                    yield_now();
-                }
+                digest.update(next);
             }
             digest.finalize().into()
         };
