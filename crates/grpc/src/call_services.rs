@@ -32,7 +32,7 @@ pub struct CallServices {
     /// The table of each runtime.
     pub(crate) callers: Mutex<Vec<Arc<Callers>>>,
     /// The fair queues, which share a limit of memory.
-    pub(crate) queues: Queues,
+    pub queues: Queues,
     pub(crate) write_window: WriteWindow,
     pub(crate) refusals: Refusals,
     /// The permit to look at the children of a prefix.

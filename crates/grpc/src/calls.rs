@@ -18,6 +18,7 @@ mod kv;
 mod leader_check;
 mod lease;
 mod long_txn;
+mod look_up;
 mod maintenance;
 mod messages;
 mod paced;

@@ -3,6 +3,8 @@
 pub(crate) mod connection;
 pub(crate) mod long_reads;
 pub(crate) mod password_work;
+pub(crate) mod read_kind;
+pub(crate) mod reads;
 pub(crate) mod turns;
 pub(crate) mod unfinished;
 pub(crate) mod unsent;

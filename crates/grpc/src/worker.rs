@@ -4,10 +4,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrod_mvcc::Reader;
 use ferrod_replica::{CompletionQueue, Completions, WatchStreams};
 use ferrod_requests::RequestError;
-use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::call_services::CallServices;
@@ -15,6 +13,7 @@ use crate::callers::Callers;
 use crate::client_versions::ClientVersions;
 use crate::limits::connection::ConnectionLimits;
 use crate::limits::long_reads::LongReads;
+use crate::limits::reads::Reads;
 use ferrod_engine::Engine;
 
 /// How often a runtime releases its views of the backend.
@@ -28,11 +27,9 @@ pub struct Worker {
     pub(crate) completions: Arc<CompletionQueue>,
     /// The watch streams of this runtime.
     pub watch_streams: WatchStreams,
-    /// Shared by all runtimes.
-    pub(crate) long_reads: Arc<LongReads>,
+    pub(crate) reads: Arc<Reads>,
     pub(crate) client_versions: ClientVersions,
     pub(crate) callers: Arc<Callers>,
-    reader: Mutex<Reader>,
     stopping: watch::Receiver<bool>,
 }
 
@@ -46,7 +43,7 @@ impl Worker {
         long_reads: Arc<LongReads>,
         stopping: watch::Receiver<bool>,
     ) -> Worker {
-        let reader = Mutex::new(engine.views.reader());
+        let reads = Reads::new(long_reads, &services.queues, engine.clock.clone());
         let callers = Arc::<Callers>::default();
         services.callers.lock().push(callers.clone());
         Worker {
@@ -54,17 +51,16 @@ impl Worker {
             services,
             completions,
             watch_streams,
-            long_reads,
+            reads,
             client_versions: ClientVersions::default(),
             callers,
-            reader,
             stopping,
         }
     }
 
     /// The limits of a new connection from this address.
     pub fn connection_limits(&self, remote: Option<SocketAddr>) -> ConnectionLimits {
-        self.long_reads.connection_limits(remote)
+        self.reads.long.connection_limits(remote)
     }
 
     /// Waits until the member stops.
@@ -74,11 +70,6 @@ impl Worker {
             // Without a sender, the member has stopped.
             let _gone = stopping.wait_for(|stopping| *stopping).await;
         }
-    }
-
-    /// Reads on the thread of this runtime. It blocks the runtime, so the read must be short.
-    pub(crate) fn read<R>(&self, read: impl FnOnce(&mut Reader) -> R) -> R {
-        read(&mut self.reader.lock())
     }
 
     /// Waits until a read on this member is linearizable.
@@ -139,7 +130,7 @@ impl Worker {
             if std::mem::replace(&mut auth, latest) != latest {
                 self.watch_streams.wake_all();
             }
-            self.reader.lock().idle();
+            self.reads.idle();
             self.watch_streams.release_view();
         }
     }

@@ -1,5 +1,8 @@
 //! The service of an embedded member, called without a socket from the runtime of the test.
 
+#[path = "service/lists.rs"]
+mod lists;
+
 use std::path::Path;
 
 use ferrod_config::{Config, ProcessInput, Startup};

@@ -13,11 +13,10 @@ use ferrod_auth::AuthInfo;
 use ferrod_framing::{Encoding, PREFIX_BYTES};
 use ferrod_logging::excerpt;
 use ferrod_metrics::Rpc;
-use ferrod_mvcc::{Reader, WorkLimit};
 use ferrod_proto::ApiError;
 use ferrod_proto::nested::decode_txn;
+use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Either, ready};
-use futures_util::{FutureExt, TryFutureExt};
 use http::{HeaderMap, Request, Response};
 use hyper::body::Incoming;
 use prost::Message;
@@ -37,7 +36,6 @@ use super::{
 use crate::audit::{Audited, AuditedCall};
 use crate::callers::is_refusal;
 use crate::limits::connection::ConnectionLimits;
-use crate::limits::long_reads::SHORT_READ_BYTES;
 use crate::limits::unsent::{Headroom, SMALL_BYTES_MAX};
 use crate::worker::Worker;
 
@@ -292,38 +290,6 @@ impl Call {
             _ => &self.limits.unsent,
         };
         reply::encoded_message(pieces, unsent.add(bytes))
-    }
-
-    /// Reads from the key space. A short read runs immediately, before the future is polled, and a
-    /// longer one on a thread for long reads.
-    pub(super) fn look_up<R: Send + 'static>(
-        &self,
-        read: impl Fn(&mut Reader) -> R + Send + Sync + 'static,
-    ) -> impl Future<Output = Result<R, Status>> + Send {
-        let short = WorkLimit::of(self.short_read_bytes()).in_memory();
-        match self.worker.read(|reader| reader.within(short, &read)) {
-            Some(found) => Either::Left(ready(Ok(found))),
-            None => {
-                let read = self.worker.long_reads.read(&self.limits, read);
-                Either::Right(read.map_err(Status::from).boxed())
-            }
-        }
-    }
-
-    /// Limit of the effort of a read that does not wait for room.
-    fn short_read_bytes(&self) -> u64 {
-        /// Enough for one of the largest values.
-        const LITTLE_BYTES: u64 = 2 << 20;
-        let unsent = &self.limits.unsent;
-        if !self.limits.unsent_of_others.has_room(Headroom::Little) {
-            0
-        } else if unsent.has_room(Headroom::Much) {
-            SHORT_READ_BYTES
-        } else if unsent.has_room(Headroom::Little) {
-            LITTLE_BYTES
-        } else {
-            SMALL_BYTES_MAX as u64
-        }
     }
 
     /// Decodes the request, calls `serve`, and encodes the response.

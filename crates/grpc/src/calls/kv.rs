@@ -23,6 +23,7 @@ use super::range_reply::RangeReply;
 use super::reply::{self, ReplyBody};
 use super::slow_calls::ReadResponse;
 use super::status;
+use crate::limits::read_kind::ReadKind;
 use ferrod_engine::Engine;
 
 pub(super) async fn range(
@@ -39,13 +40,10 @@ pub(super) async fn range(
     }
     let right = call.begin_read(|user| authorize::range(user, &request));
     let right = right.await?;
-    if may_be_long(&request) {
-        // A connection polls its new calls one after the other. Without this, a series of long
-        // reads would delay other connections.
-        tokio::task::yield_now().await;
-    }
     let before = engine.clock.now();
-    let read = call.look_up(move |reader| read_range(reader, &request));
+    let read = call.look_up(ReadKind::of_range(&request), move |reader| {
+        read_range(reader, &request)
+    });
     let read = read.await.and_then(|read| {
         let refuse = |error| status::of_store(&engine.recovery, error);
         read.map_err(refuse)
@@ -74,13 +72,6 @@ pub fn note_range(engine: &Engine, began: Duration, success: bool) -> Duration {
     let durations = &engine.metrics.server.range_duration_seconds;
     durations.observe(success, took);
     now
-}
-
-/// Whether a read may take longer than a task should run without yielding.
-fn may_be_long(request: &RangeRequest) -> bool {
-    const SHORT_ROWS: i64 = 20;
-    let is_bounded = (1..=SHORT_ROWS).contains(&request.limit);
-    !request.range_end.is_empty() && !is_bounded
 }
 
 fn read_range(
@@ -152,7 +143,7 @@ pub(super) async fn txn(call: &Call, request: TxnRequest) -> Result<Response<Rep
     // The response is encoded within the read, because encoding a long one takes time.
     let for_header = engine.clone();
     let before = engine.clock.now();
-    let read = call.look_up(move |reader| {
+    let read = call.look_up(ReadKind::of_txn(&request), move |reader| {
         let (mut answer, operations) = ferrod_store::read_txn(reader, &request)?;
         for_header.fill(&mut answer.header);
         Ok((ferrod_framing::encode_frame(&answer), operations))
@@ -193,7 +184,9 @@ async fn check_ranges(call: &Call, request: &TxnRequest) -> Result<(), Status> {
     // No row reaches the client from here.
     drop(right.await?);
     let request = request.clone();
-    let checked = call.look_up(move |reader| ferrod_store::check_ranges(reader, &request));
+    let checked = call.look_up(ReadKind::of_txn(&request), move |reader| {
+        ferrod_store::check_ranges(reader, &request)
+    });
     let refuse = |error| status::of_store(&engine.recovery, error);
     checked.await?.map_err(refuse)
 }

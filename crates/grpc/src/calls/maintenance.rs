@@ -17,6 +17,7 @@ use tonic::Status;
 use super::dispatch::Call;
 use super::downgrade;
 use super::status::{of, of_read};
+use crate::limits::read_kind::ReadKind;
 
 pub(super) async fn alarm(call: &Call, request: AlarmRequest) -> Result<AlarmResponse, Status> {
     if request.action != AlarmAction::Get as i32 {
@@ -108,8 +109,7 @@ pub(super) async fn hash(call: &Call, _request: HashRequest) -> Result<HashRespo
         let view = reader.view();
         reader.digest(&view)
     };
-    let long_reads = &call.worker.long_reads;
-    let digest = long_reads.walk(&call.limits, walk).await?;
+    let digest = call.look_up(ReadKind::Hash, walk).await?;
     let digest = digest.map_err(|error| of_read(&engine.recovery, error))?;
     Ok(HashResponse {
         header: Some(engine.header(engine.views.load().revision())),
@@ -125,9 +125,8 @@ pub(super) async fn hash_kv(call: &Call, request: HashKvRequest) -> Result<HashK
         let view = reader.view();
         reader.hash_kv(&view, request.revision)
     };
-    let long_reads = &call.worker.long_reads;
-    let hash = long_reads
-        .walk(&call.limits, walk)
+    let hash = call
+        .look_up(ReadKind::Hash, walk)
         .await?
         .map_err(|error| of_read(&engine.recovery, error))?;
     Ok(HashKvResponse {

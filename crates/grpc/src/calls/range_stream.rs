@@ -7,10 +7,11 @@ use std::task::{Context, Poll};
 
 use bytes::{Bytes, BytesMut};
 use ferrod_framing::{MESSAGE_BYTES_MAX, PREFIX_BYTES};
-use ferrod_mvcc::{RangeQuery, RowRef, SortOrder, SortTarget};
+use ferrod_mvcc::{RangeQuery, RangeResult, Reader, RowRef, SortOrder, SortTarget};
+use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::RangeRequest;
 use ferrod_store::{authorize, validate};
-use futures_util::Stream;
+use futures_util::{Stream, stream};
 use http::Response;
 use prost::encoding::{encode_varint, encoded_len_varint};
 use tonic::Status;
@@ -18,13 +19,12 @@ use tonic::Status;
 use super::authorize::ReadRight;
 use super::dispatch::Call;
 use super::kv::note_range;
-use super::paced::paced;
 use super::pieces::Pieces;
 use super::range_reply::RangeReply;
 use super::reply::{self, ReplyBody};
 use super::status;
-use crate::limits::unsent::{Headroom, UnsentResponse};
-use crate::worker::Worker;
+use crate::limits::read_kind::ReadKind;
+use crate::limits::unsent::{Headroom, UnsentResponse, UnsentResponses};
 
 const FIRST_ROWS: usize = 10;
 
@@ -45,9 +45,8 @@ pub(super) async fn range_stream(
     if !in_key_order {
         return sorted(call, right, request).await;
     }
-    let stopped = call.worker.stopped();
     let rows = RangeRows {
-        worker: call.worker,
+        call,
         right,
         sent: 0,
         rows_next: FIRST_ROWS,
@@ -56,8 +55,9 @@ pub(super) async fn range_stream(
         ended: false,
         request,
     };
-    let rows = paced(rows, call.limits.unsent.clone(), Headroom::Much);
-    Ok(reply::stream(rows, stopped))
+    // A member that stops finishes the stream, unless it has to wait for room.
+    let messages = stream::try_unfold(rows, RangeRows::next);
+    Ok(reply::stream(messages, std::future::pending()))
 }
 
 fn check_supported(query: &RangeQuery<'_>) -> Result<(), Status> {
@@ -95,7 +95,7 @@ async fn sorted(
     let engine = call.worker.engine.clone();
     let bytes_max = engine.limits.request_bytes_max;
     let before = engine.clock.now();
-    let read = call.look_up(move |reader| {
+    let read = call.look_up(ReadKind::of_range(&request), move |reader| {
         let query = ferrod_store::query(&request)?;
         let view = reader.view();
         let (mut full, mut rows) = (VecDeque::new(), RangeReply::new());
@@ -145,7 +145,7 @@ impl Stream for EncodedMessages {
 
 /// A stream that reads the next part of a range when the connection can send it.
 struct RangeRows {
-    worker: Arc<Worker>,
+    call: Call,
     right: ReadRight,
     /// After each message, `key` is moved behind the last row.
     request: RangeRequest,
@@ -158,45 +158,83 @@ struct RangeRows {
     ended: bool,
 }
 
-impl Stream for RangeRows {
-    type Item = Result<Pieces, Status>;
-
-    fn poll_next(mut self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        if self.ended {
-            return Poll::Ready(None);
-        }
-        Poll::Ready(Some(self.next_piece().map(Pieces::from)))
-    }
+/// The rows for one message.
+struct Chunk {
+    rows: RangeReply,
+    last_key: Vec<u8>,
+    found: RangeResult,
+    /// They count from when they are read, because the stream may not be polled for long.
+    unsent: Option<Arc<UnsentResponse>>,
 }
 
-impl RangeRows {
-    fn next_piece(&mut self) -> Result<Bytes, Status> {
-        let limit = self.rows_left().min(self.rows_next as i64);
-        let first = self.pinned == 0;
-        let mut rows = RangeReply::new();
-        let mut last_key = Vec::new();
+impl Chunk {
+    fn read(
+        reader: &mut Reader,
+        request: &RangeRequest,
+        unsent: &Arc<UnsentResponses>,
+    ) -> Result<Chunk, ferrod_store::Error> {
         let query = RangeQuery {
-            limit,
             order: SortOrder::None,
             target: SortTarget::Key,
-            ..ferrod_store::query(&self.request).map_err(status::of)?
+            ..ferrod_store::query(request)?
         };
+        let (mut rows, mut last_key) = (RangeReply::new(), Vec::new());
         let mut push = |row: RowRef<'_>| {
             rows.push(row.encoded);
             last_key.clear();
             last_key.extend_from_slice(row.key);
         };
-        let engine = &self.worker.engine;
+        let found = reader.range(&reader.view(), &query, &mut push);
+        Ok(Chunk {
+            found: found.map_err(ferrod_store::Error::Storage)?,
+            unsent: unsent.add(rows.row_bytes()),
+            rows,
+            last_key,
+        })
+    }
+}
+
+impl RangeRows {
+    async fn next(mut self) -> Result<Option<(Pieces, RangeRows)>, Status> {
+        if self.ended {
+            return Ok(None);
+        }
+        // Flow control holds back one stream, but a client may open thousands.
+        tokio::select! {
+            biased;
+            () = self.call.limits.unsent.room(Headroom::Much) => {}
+            () = self.call.worker.stopped() => return Err(status::of(ApiError::Stopped)),
+        }
+        let mut chunk = self.read_chunk().await?;
+        let unsent = chunk.unsent.take();
+        let mut message = Pieces::from(self.message_of(chunk)?);
+        message.unsent = unsent;
+        Ok(Some((message, self)))
+    }
+
+    async fn read_chunk(&self) -> Result<Chunk, Status> {
+        let kind = match self.pinned {
+            0 => ReadKind::of_range(&self.request),
+            _ => ReadKind::NextChunk,
+        };
+        let request = RangeRequest {
+            limit: self.rows_left().min(self.rows_next as i64),
+            ..self.request.clone()
+        };
+        let (engine, unsent) = (&self.call.worker.engine, self.call.limits.unsent.clone());
         let before = engine.clock.now();
-        let found = self.worker.read(|reader| {
-            let view = reader.view();
-            reader.range(&view, &query, &mut push)
-        });
-        note_range(engine, before, found.is_ok());
-        let recovery = &self.worker.engine.recovery;
-        let found = found.map_err(|error| status::of_read(recovery, error))?;
+        let read = move |reader: &mut Reader| Chunk::read(reader, &request, &unsent);
+        let chunk = self.call.look_up(kind, read).await?;
+        note_range(engine, before, chunk.is_ok());
+        let chunk = chunk.map_err(|error| status::of_store(&engine.recovery, error))?;
         self.right.confirm_range(engine, &self.request)?;
-        if first {
+        Ok(chunk)
+    }
+
+    /// Encodes a chunk, and moves behind it.
+    fn message_of(&mut self, chunk: Chunk) -> Result<Bytes, Status> {
+        let (rows, found) = (chunk.rows, chunk.found);
+        if self.pinned == 0 {
             self.pinned = found.revision;
             self.count = found.count;
             if self.request.revision <= 0 {
@@ -207,11 +245,11 @@ impl RangeRows {
         self.adapt(&rows);
         let is_last = !found.more || self.request.count_only || self.rows_left() == 0;
         if !is_last {
-            self.continue_behind(last_key);
+            self.continue_behind(chunk.last_key);
             return wrap(rows.finish(None, false, 0)?);
         }
         self.ended = true;
-        let header = self.worker.engine.header(self.pinned);
+        let header = self.call.worker.engine.header(self.pinned);
         wrap(rows.finish(Some(&header), found.more, self.count)?)
     }
 
@@ -226,7 +264,7 @@ impl RangeRows {
     /// Doubles the number of rows in the next message if this one is small, and halves it if it is
     /// large.
     fn adapt(&mut self, rows: &RangeReply) {
-        let target = self.worker.engine.limits.request_bytes_max;
+        let target = self.call.worker.engine.limits.request_bytes_max;
         if rows.row_bytes() < target / 2 {
             self.rows_next = self.rows_next.saturating_mul(2);
         } else if rows.row_bytes() > target * 2 {

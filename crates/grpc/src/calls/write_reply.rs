@@ -3,8 +3,9 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
-use ferrod_mvcc::{Reader, WorkLimit};
+use ferrod_mvcc::Reader;
 use ferrod_proto::etcdserverpb::{RequestOp, TxnRequest, request_op};
 use ferrod_replica::ResponseMeter;
 use ferrod_store::trial::{self, Excess};
@@ -16,8 +17,11 @@ use super::dispatch::Call;
 use super::propose::{LogRequest, mismatched};
 use super::reply::{self, ReplyBody};
 use super::status;
-use crate::limits::long_reads::SHORT_READ_BYTES;
+use crate::limits::read_kind::ReadKind;
 use crate::limits::unsent::Headroom;
+
+/// A write waits no longer for its rows to be fetched.
+const FETCH_TIMEOUT: Duration = Duration::from_millis(250);
 
 impl Call {
     /// Proposes a write of the user, and responds with its rows, which count as unsent from the
@@ -68,7 +72,7 @@ impl Call {
     /// Brings the rows that a write will read into memory. Then only this call waits for the disk,
     /// and not all later writes behind the thread that applies it.
     pub(super) async fn fetch_rows(&self, request: TxnRequest) {
-        let (worker, engine) = (&self.worker, &self.worker.engine);
+        let engine = &self.worker.engine;
         let is_allowed = {
             let cluster = engine.cluster.load();
             let user = cluster.auth.requester(&self.user);
@@ -78,11 +82,9 @@ impl Call {
             return;
         }
         let fetch = move |reader: &mut Reader| trial::fetch_rows(reader, &request);
-        let short = WorkLimit::of(SHORT_READ_BYTES).in_memory();
-        if worker.read(|reader| reader.within(short, &fetch)).is_none() {
-            // The write reads by itself what is missing then.
-            worker.long_reads.try_cold(&self.limits, fetch).await;
-        }
+        let fetching = self.look_up(ReadKind::Fetch, fetch);
+        // The write reads by itself what is missing then.
+        let _left_out = tokio::time::timeout(FETCH_TIMEOUT, fetching).await;
     }
 
     /// As [`Call::fetch_rows`], for a write that is no transaction.
@@ -95,24 +97,13 @@ impl Call {
     }
 
     async fn try_on_newest_view(&self, request: &Arc<TxnRequest>) -> Result<(), Status> {
-        let (worker, engine) = (&self.worker, &self.worker.engine);
+        let engine = &self.worker.engine;
         // No row reaches the client from here, and the log checks the rights again.
         let right = self.begin_read(|user| authorize::txn(user, &engine.leases.read(), request));
         drop(right.await?);
         let request = request.clone();
         let run = move |reader: &mut Reader| trial::run(reader, &request);
-        let tried = match worker
-            .read(|reader| reader.within(WorkLimit::of(SHORT_READ_BYTES).in_memory(), &run))
-        {
-            Some(tried) => Some(tried),
-            None => {
-                worker
-                    .long_reads
-                    .read_within_limit(&self.limits, run)
-                    .await?
-            }
-        };
-        let tried = tried.ok_or_else(status::txn_reads_too_much)?;
+        let tried = self.look_up(ReadKind::Trial, run).await?;
         match tried.map_err(|error| status::of_store(&engine.recovery, error))? {
             None => Ok(()),
             Some(Excess::Response(bytes)) => Err(status::response_too_long(bytes)),

@@ -7,9 +7,10 @@ use std::sync::atomic::AtomicBool;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::limits::long_reads::ReadPermits;
 use crate::limits::unfinished::{UnfinishedOfConnection, UnfinishedRequests};
-use crate::limits::unsent::{UnsentOfMember, UnsentResponses, wait_for_permit};
+use crate::limits::unsent::{
+    Headroom, SMALL_BYTES_MAX, UnsentOfMember, UnsentResponses, wait_for_permit,
+};
 
 /// Limit of the comparisons and operations in the long transactions of one connection. Each needs
 /// some hundred bytes when it is decoded, and may have had two in the request.
@@ -37,7 +38,6 @@ pub(crate) struct MemberLimits {
 pub struct ConnectionLimits {
     /// The address of the client; `None` for a unix socket.
     pub(crate) remote: Option<SocketAddr>,
-    pub(crate) long_reads: ReadPermits,
     /// The permit to hash or compare a password.
     pub(crate) passwords: Arc<Semaphore>,
     /// The requests that have not arrived completely.
@@ -56,6 +56,36 @@ pub struct ConnectionLimits {
     pub(crate) inflated_bytes: SharedPermits,
     /// Whether the connection sends a backup, and must let others run in between.
     pub sends_backup: Arc<AtomicBool>,
+}
+
+/// How large a response to a read may be, given what clients have not read of earlier ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum ResponseRoom {
+    Nothing,
+    Small,
+    /// Enough for one of the largest values.
+    OneValue,
+    Any,
+}
+
+impl ResponseRoom {
+    pub(crate) fn bytes(self) -> u64 {
+        match self {
+            ResponseRoom::Nothing => 0,
+            ResponseRoom::Small => SMALL_BYTES_MAX as u64,
+            ResponseRoom::OneValue => 2 << 20,
+            ResponseRoom::Any => u64::MAX,
+        }
+    }
+
+    /// What to wait for if this was not enough.
+    pub(crate) fn larger(self) -> ResponseRoom {
+        match self {
+            ResponseRoom::Nothing => ResponseRoom::Small,
+            ResponseRoom::Small => ResponseRoom::OneValue,
+            ResponseRoom::OneValue | ResponseRoom::Any => ResponseRoom::Any,
+        }
+    }
 }
 
 /// Permits of the member, of which one connection gets only a part.
@@ -114,11 +144,7 @@ impl MemberLimits {
 }
 
 impl ConnectionLimits {
-    pub(crate) fn new(
-        remote: Option<SocketAddr>,
-        long_reads_max: usize,
-        member: &MemberLimits,
-    ) -> ConnectionLimits {
+    pub(crate) fn new(remote: Option<SocketAddr>, member: &MemberLimits) -> ConnectionLimits {
         let [unsent, unsent_of_writes, unsent_of_others] =
             member.unsent.each_ref().map(UnsentResponses::new);
         let permits = |of_connection, of_member: &Arc<Semaphore>| SharedPermits {
@@ -128,7 +154,6 @@ impl ConnectionLimits {
         };
         ConnectionLimits {
             remote,
-            long_reads: ReadPermits::new(long_reads_max),
             passwords: Arc::new(Semaphore::new(1)),
             unfinished: Arc::new(UnfinishedOfConnection::new(member.unfinished.clone())),
             unsent,
@@ -138,6 +163,28 @@ impl ConnectionLimits {
             listings: permits(1, &member.listings),
             inflated_bytes: permits(INFLATED_BYTES_MAX, &member.inflated_bytes),
             sends_backup: Arc::default(),
+        }
+    }
+
+    pub(crate) fn response_room(&self) -> ResponseRoom {
+        if !self.unsent_of_others.has_room(Headroom::Little) {
+            ResponseRoom::Nothing
+        } else if self.unsent.has_room(Headroom::Much) {
+            ResponseRoom::Any
+        } else if self.unsent.has_room(Headroom::Little) {
+            ResponseRoom::OneValue
+        } else {
+            ResponseRoom::Small
+        }
+    }
+
+    /// Waits until clients have read enough for so much room. Other reads may take it again.
+    pub(crate) async fn wait_for_room(&self, room: ResponseRoom) {
+        self.unsent_of_others.room(Headroom::Little).await;
+        match room {
+            ResponseRoom::Nothing | ResponseRoom::Small => {}
+            ResponseRoom::OneValue => self.unsent.room(Headroom::Little).await,
+            ResponseRoom::Any => self.unsent.room(Headroom::Much).await,
         }
     }
 

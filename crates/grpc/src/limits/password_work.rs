@@ -182,7 +182,7 @@ mod tests {
 
     fn connection_from(address: &str) -> ConnectionLimits {
         let remote = SocketAddr::new(address.parse().unwrap(), 1);
-        ConnectionLimits::new(Some(remote), 1, &MemberLimits::new(1))
+        ConnectionLimits::new(Some(remote), &MemberLimits::new(1))
     }
 
     fn work(patience: Duration) -> (PasswordWork, PasswordHash) {

@@ -335,8 +335,8 @@ fn start_runtimes(
     stopping: &watch::Receiver<bool>,
 ) -> Result<Arc<Runtimes>, Error> {
     // There is one runtime for each processor.
-    let long_reads = LongReads::new(opened.engine.views.clone(), opened.completion_queues.len());
-    let long_reads = Arc::new(long_reads);
+    let (views, processors) = (opened.engine.views.clone(), opened.completion_queues.len());
+    let long_reads = Arc::new(LongReads::new(views, &opened.services.queues, processors));
     let worker = |completions: &Arc<CompletionQueue>| {
         let views = opened.engine.views.clone();
         let limits = super::open::hub_limits();
