@@ -7,16 +7,19 @@ use std::process::Command;
 use anyhow::Result;
 
 use crate::install::{self, Tool};
-use crate::shell;
+use crate::{package, shell};
 
 /// Passes `args` on to the benchmark.
 pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
     for package in ["ferrod", "ferroctl", "ferrod-bench"] {
         shell::run(&mut build(root, package))?;
     }
-    let needs_etcd = !args
-        .iter()
-        .any(|a| a.starts_with("--peer") || a == "--help" || a == "--list");
+    if args.iter().any(|a| a == "--packaged") {
+        package::build_programs(root)?;
+    }
+    let needs_etcd = !args.iter().any(|a| {
+        a.starts_with("--peer") || matches!(a.as_str(), "--packaged" | "--help" | "--list")
+    });
     if needs_etcd {
         install::ensure(root, Tool::Etcd)?;
     }

@@ -53,6 +53,11 @@ pub(crate) fn run(root: &Path, kinds: &[Kind], ready: Option<&Path>) -> Result<(
     Ok(())
 }
 
+/// Builds only the programs of the packages, in `target/packages/programs`.
+pub(crate) fn build_programs(root: &Path) -> Result<()> {
+    Programs::prepare(root, &shell::target(root).join("packages"), None).map(drop)
+}
+
 /// The time of the last commit in seconds, so that the same source gives the same files. Zero
 /// outside of a repository.
 fn source_time(root: &Path) -> u64 {
