@@ -54,7 +54,7 @@ async fn put_in_turn(
         if answer.starts_with(b"HTTP/1.1 200 ") {
             meter.done(start, value_len as u64);
         } else {
-            meter.failed();
+            meter.failed(start);
         }
     }
     Ok(())

@@ -3,15 +3,19 @@
 //! `traffic.rs` has the rates, `connection.rs` sends them, `cache.rs` checks each event, and
 //! `rows.rs` has the measurements. `docs/benchmarks.md` describes the method.
 
+mod batches;
+mod bulk_reads;
 mod cache;
 mod cacher;
 mod ceilings;
 mod chart;
 mod connection;
+mod consistent;
 mod large_store;
-mod objects;
 mod rows;
 mod run;
+mod score;
+mod space;
 mod store;
 mod timeline;
 mod traffic;
@@ -19,55 +23,55 @@ mod writer;
 
 use std::path::PathBuf;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use clap::ValueEnum;
-use ferrod_harness::binaries;
-use tokio::task::LocalSet;
 
+use crate::comparison::{Comparison, Table};
 use crate::measure::Measure;
 pub(crate) use large_store::LargeStore;
 use rows::Subject;
+use traffic::Release;
 
 /// Options of the benchmark with the traffic of Kubernetes.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// The server to measure; ferrod if not given, and `none` to measure the peer alone
-    #[arg(long)]
-    subject: Option<PathBuf>,
-    /// The server to compare with; etcd if not given, and `none` for no comparison
-    #[arg(long)]
-    peer: Option<PathBuf>,
+    #[command(flatten)]
+    comparison: Comparison,
     /// What to measure
     #[arg(
         long,
         value_delimiter = ',',
-        default_value = "score-1,score-3,cpu,cold,compaction,file"
+        default_value = "list,busy,cpu,space,file,cold,compaction,score-1,score-3"
     )]
     only: Vec<Row>,
     /// Shortens the five minutes between compactions, and the hour that events live
     #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(u32).range(1..=300))]
     factor: u32,
-    /// Nodes at which the search for the subject's score of one member begins; a quarter for three
-    #[arg(long, default_value_t = 32_000)]
-    from: usize,
-    /// The same for the peer
-    #[arg(long, default_value_t = 4_000)]
-    peer_from: usize,
+    /// The release of Kubernetes whose traffic is sent
+    #[arg(long, default_value = "1.37")]
+    traffic: Release,
+    /// Length of `cpu`, `idle` and `cold`
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3600))]
+    seconds: u64,
+    /// Nodes at which the search for the subject's score begins; 24,000 for one member and 8,000 for
+    /// three if not given
+    #[arg(long, value_parser = clap::value_parser!(u32).range(score::NODES))]
+    from: Option<u32>,
+    /// The same for the peer; 3,000 and 1,500 if not given
+    #[arg(long, value_parser = clap::value_parser!(u32).range(score::NODES))]
+    peer_from: Option<u32>,
+    /// Percent between the sizes that the search tries
+    #[arg(long, default_value_t = 25, value_parser = clap::value_parser!(u32).range(1..=300))]
+    step: u32,
     /// Runs only the first size, and does not search
     #[arg(long)]
     once: bool,
-    /// A size counts if one of this many runs holds
-    #[arg(long, default_value_t = 2)]
-    attempts: u32,
     /// Values that do not shrink, like those of an apiserver that encrypts them
     #[arg(long)]
     encrypted: bool,
-    /// Factor on the data of `cold`, `join` and `large`
+    /// Factor on the data of `list`, `save`, `busy`, `space`, `file`, `cold`, `join` and `large`
     #[arg(long, default_value_t = 1.0)]
     scale: f64,
-    /// Folder for the data directories, on the disk to measure
-    #[arg(long)]
-    dir: Option<PathBuf>,
     /// Folder for a chart of each run, with the latencies over time
     #[arg(long)]
     charts: Option<PathBuf>,
@@ -82,13 +86,23 @@ enum Row {
     /// The most nodes on three members
     #[value(name = "score-3")]
     ScoreOfThree,
-    /// Processor time of three members at 2,000 nodes, and idle
+    /// Processor time of three members at 2,000 nodes, their latencies and written bytes
     Cpu,
+    /// Processor time of the same members without writes
+    Idle,
+    /// A warm list of 45,000 pods
+    List,
+    /// `snapshot save` of 45,000 pods
+    Save,
+    /// A list and a `snapshot save` of 18,000 pods beside three busy threads
+    Busy,
+    /// Bytes in use to those of the rows, for values from 1 to 100 KB
+    Space,
     /// 2 GB that are not in the page cache; needs root
     Cold,
     /// Latency during compactions
     Compaction,
-    /// The files after an hour of churn
+    /// The files after the churn of 2,500 nodes
     File,
     /// A fourth member joins 5 GB under load
     Join,
@@ -99,11 +113,24 @@ enum Row {
 }
 
 impl Row {
-    async fn measure(self, subject: &Subject<'_>, from: usize) -> Result<Vec<Measure>> {
+    /// Whether one measurement has all runs: a search repeats each size, and reads share a store.
+    fn repeats_itself(self) -> bool {
+        matches!(
+            self,
+            Row::ScoreOfOne | Row::ScoreOfThree | Row::List | Row::Save | Row::Busy
+        )
+    }
+
+    async fn measure(self, subject: &Subject<'_>) -> Result<Vec<Measure>> {
         match self {
-            Row::ScoreOfOne => subject.score(1, from).await,
-            Row::ScoreOfThree => subject.score(3, from / 4).await,
+            Row::ScoreOfOne => subject.score(1, [24_000, 3_000]).await,
+            Row::ScoreOfThree => subject.score(3, [8_000, 1_500]).await,
             Row::Cpu => subject.cpu().await,
+            Row::Idle => subject.idle().await,
+            Row::List => subject.list().await,
+            Row::Save => subject.save().await,
+            Row::Busy => subject.busy().await,
+            Row::Space => subject.space().await,
             Row::Cold => subject.cold().await,
             Row::Compaction => subject.compaction().await,
             Row::File => subject.file().await,
@@ -119,56 +146,16 @@ impl Row {
 /// # Errors
 /// When a server does not start, or a measurement fails on it.
 pub fn run(options: &Options) -> Result<()> {
-    let subject = crate::binary(options.subject.as_deref(), binaries::ferrod)?;
-    let peer = crate::binary(options.peer.as_deref(), || binaries::etcd("etcd"))?;
-    let dir = options.dir.clone();
-    let dir = dir.unwrap_or_else(|| binaries::target_dir().join("bench"));
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    let sides = [
-        ("subject", subject, options.from),
-        ("peer", peer, options.peer_from),
-    ];
-    let mut failed = Vec::new();
-    println!("| Work | Measure | Subject | Peer | Ratio |\n|---|---|---:|---:|---:|");
+    let mut table = Table::begin(&options.comparison)?;
     for row in &options.only {
-        let work = row.to_possible_value().expect("no row is hidden");
-        let [ours, theirs] = sides.each_ref().map(|(name, binary, from)| {
-            let subject = Subject {
-                name,
-                binary: binary.as_deref()?,
-                folder: dir.join(name),
-                options,
-            };
-            let measured = LocalSet::new().block_on(&runtime, row.measure(&subject, *from));
-            let note = |error| failed.push(format!("{} on the {name}: {error:#}", work.get_name()));
-            measured.map_err(note).ok()
+        let runs = if row.repeats_itself() {
+            1
+        } else {
+            options.comparison.runs
+        };
+        table.add(row, runs, async |side| {
+            row.measure(&Subject { side, options }).await
         });
-        print_rows(
-            work.get_name(),
-            &ours.unwrap_or_default(),
-            &theirs.unwrap_or_default(),
-        );
     }
-    ensure!(failed.is_empty(), "{}", failed.join("\n"));
-    Ok(())
-}
-
-fn print_rows(work: &str, ours: &[Measure], theirs: &[Measure]) {
-    let cell = |value: Option<f64>| match value {
-        Some(value) if value >= 100.0 => format!("{value:.0}"),
-        Some(value) => format!("{value:.*}", if value < 1.0 { 3 } else { 1 }),
-        None => String::new(),
-    };
-    for (at, first) in ours
-        .iter()
-        .chain(theirs.iter().skip(ours.len()))
-        .enumerate()
-    {
-        let [ours, theirs] = [ours, theirs].map(|side| side.get(at).map(|m| m.value));
-        let ratio = cell(ours.zip(theirs).map(|(ours, theirs)| ours / theirs));
-        let (name, unit, ours, theirs) = (&first.name, &first.unit, cell(ours), cell(theirs));
-        println!("| {work} | {name}, {unit} | {ours} | {theirs} | {ratio} |");
-    }
+    table.finish()
 }

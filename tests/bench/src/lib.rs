@@ -6,24 +6,28 @@
 //! explains why the benchmark has a client of its own.
 
 pub mod backup;
+mod comparison;
 mod json;
 pub mod kubernetes;
 mod link;
 mod load;
 mod measure;
 mod meter;
+pub mod neighbours;
+mod objects;
 mod report;
 mod requests;
 mod scenario;
 mod slow_sync;
 pub(crate) mod target;
+mod watchers;
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use tokio::task::LocalSet;
 
-use measure::Measure;
+use comparison::{Comparison, Side, run_locally};
+use measure::{Measure, summarise};
 use report::Report;
 use scenario::{ALL, CLUSTER, Scenario};
 use target::{Size, Target};
@@ -31,13 +35,8 @@ use target::{Size, Target};
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// The server to measure; ferrod if not given, and `none` to measure the peer alone
-    #[arg(long)]
-    subject: Option<PathBuf>,
-    /// The server to compare with; the etcd of `cargo xtask install` if not given, and `none` for
-    /// no comparison
-    #[arg(long)]
-    peer: Option<PathBuf>,
+    #[command(flatten)]
+    comparison: Comparison,
     /// Only scenarios whose name contains one of these
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
@@ -54,9 +53,6 @@ pub struct Options {
     /// How often a leader is killed, and how often it is moved
     #[arg(long, default_value_t = 20)]
     repeats: u32,
-    /// Folder for the data directories, on the disk to measure
-    #[arg(long)]
-    dir: Option<PathBuf>,
     /// Also writes the numbers as JSON
     #[arg(long)]
     json: Option<PathBuf>,
@@ -87,21 +83,17 @@ pub fn run(options: &Options) -> Result<()> {
     let chosen: Vec<_> = chosen.filter(|(_, chosen)| !chosen.is_empty()).collect();
     let members_max = chosen.iter().map(|(members, _)| *members).max();
     let members_max = members_max.context("no scenario is called like that; see --list")?;
-    let subject = binary(options.subject.as_deref(), ferrod_harness::binaries::ferrod)?;
-    let peer = binary(options.peer.as_deref(), || {
-        ferrod_harness::binaries::etcd("etcd")
-    })?;
-    let dir = options
-        .dir
-        .clone()
-        .unwrap_or_else(|| ferrod_harness::binaries::target_dir().join("bench"));
+    let sides = options.comparison.sides()?;
+    let [subject, peer] = sides
+        .each_ref()
+        .map(|side| Some(side.as_ref()?.binary.as_path()));
     let size = Size {
         seconds: options.seconds,
         scale: options.scale,
         members: members_max,
         repeats: options.repeats,
     };
-    let mut report = Report::new(subject.as_deref(), peer.as_deref(), size)?;
+    let mut report = Report::new(subject, peer, size)?;
     let mut failed = Vec::new();
     let groups = chosen.iter().flat_map(|(members, chosen)| {
         let groups = chosen.chunk_by(|a, b| a.shares_with(b));
@@ -116,13 +108,8 @@ pub fn run(options: &Options) -> Result<()> {
         })
     });
     for (size, group) in groups {
-        let mut measure = |binary: Option<&Path>, folder: &str| {
-            let (measured, fault) = measure_group(binary, &dir.join(folder), group, size);
-            failed.extend(fault.map(|fault| format!("{folder}: {fault:#}")));
-            measured
-        };
-        let ours = measure(subject.as_deref(), "subject");
-        let theirs = measure(peer.as_deref(), "peer");
+        let [ours, theirs] =
+            measure_group(&sides, group, size, options.comparison.runs, &mut failed);
         for (at, scenario) in group.iter().enumerate() {
             report.add(size.members, scenario, ours.get(at), theirs.get(at));
         }
@@ -161,45 +148,50 @@ fn binary(
     }
 }
 
-/// Runs scenarios that share a server, up to the first that fails; nothing without a server.
+/// Runs scenarios that share a server on the sides in turn. Each side has results up to the first
+/// scenario that failed in any run.
 fn measure_group(
-    binary: Option<&Path>,
-    folder: &Path,
+    sides: &[Option<Side>; 2],
     group: &[&Scenario],
     size: Size,
-) -> (Vec<Vec<Measure>>, Option<anyhow::Error>) {
-    let mut all = Vec::new();
-    let Some(binary) = binary else {
-        return (all, None);
-    };
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build();
-    let ended = match runtime {
-        Ok(runtime) => {
-            let run = measure_all(binary, folder, group, size, &mut all);
-            LocalSet::new().block_on(&runtime, run)
+    runs: u32,
+    failed: &mut Vec<String>,
+) -> [Vec<Vec<Measure>>; 2] {
+    let mut results = [Vec::new(), Vec::new()];
+    for _ in 0..runs {
+        for (side, runs) in sides.iter().zip(&mut results) {
+            let mut run = Vec::new();
+            if let Some(side) = side
+                && let Err(error) = run_locally(measure_all(side, group, size, &mut run))
+            {
+                failed.push(format!("{}: {error:#}", side.name()));
+            }
+            runs.push(run);
         }
-        Err(error) => Err(error.into()),
-    };
-    (all, ended.err())
+    }
+    results.map(|runs| {
+        let of_scenario = |at: usize| runs.iter().map(|run| run.get(at).cloned()).collect();
+        (0..group.len())
+            .map_while(of_scenario)
+            .map(|runs: Vec<_>| summarise(&runs))
+            .collect()
+    })
 }
 
 async fn measure_all(
-    binary: &Path,
-    folder: &Path,
+    side: &Side,
     group: &[&Scenario],
     size: Size,
     all: &mut Vec<Vec<Measure>>,
 ) -> Result<()> {
-    let mut target = Target::start(binary, folder, size).await?;
+    let mut target = Target::start(&side.binary, &side.folder(), size).await?;
     if group[0].keys > 0 {
         target
-            .fill(size.keys(group[0].keys), group[0].value_len)
+            .fill(size.keys(group[0].keys), group[0].content)
             .await?;
     }
     for scenario in group {
-        eprintln!("{} on {}", scenario.name, binary.display());
+        eprintln!("{} on {}", scenario.name, side.binary.display());
         let measured = scenario.run(&mut target).await.with_context(|| {
             format!(
                 "{} failed; the server said\n{}",

@@ -122,6 +122,8 @@ impl Link {
     pub(crate) async fn connect(address: impl Into<ServerAddress>) -> Result<Self> {
         let address = address.into();
         let port = address.port;
+        let mut table = HeaderTable::default();
+        table.timeout = address.timeout;
         let socket = Socket::connect(address).await?;
         let mut output = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
         push_head(&mut output, 12, kind::SETTINGS, 0, 0);
@@ -134,7 +136,7 @@ impl Link {
         Ok(Self {
             socket,
             authority: format!("127.0.0.1:{port}"),
-            table: HeaderTable::default(),
+            table,
             statuses: StatusReader::new(),
             input: Vec::new(),
             output,
@@ -206,6 +208,9 @@ impl Link {
     /// Sends messages that had to wait, as far as the flow control windows now allow it.
     fn send_blocked(&mut self) {
         for _ in 0..self.blocked.len() {
+            if self.send_window <= 0 {
+                return;
+            }
             let Some(stream) = self.blocked.pop_front() else {
                 return;
             };
@@ -234,8 +239,11 @@ impl Link {
                 self.output.extend_from_slice(&back[..len - from_front]);
                 state.unsent.drain(..len);
             }
-            if !state.unsent.is_empty() {
-                self.blocked.push_back(stream);
+            match state.unsent.is_empty() {
+                true => {}
+                // A message is finished before the next one begins, unless its own window is full.
+                false if self.send_window <= 0 => self.blocked.push_front(stream),
+                false => self.blocked.push_back(stream),
             }
         }
     }
@@ -277,11 +285,35 @@ impl Link {
         }
     }
 
+    /// Makes a single call, and returns its response.
+    pub(crate) async fn fetch<M: prost::Message + Default>(
+        &mut self,
+        path: &'static str,
+        message: &impl prost::Message,
+    ) -> Result<M> {
+        self.start(Call::unary(path, 0, Keep::Bytes), message);
+        let mut events = Vec::new();
+        while !matches!(events.last(), Some(Event::Closed(_))) {
+            self.turn(&mut events).await?;
+        }
+        match (events.pop(), events.pop()) {
+            (Some(Event::Closed(ending)), Some(Event::Message { body, .. })) if ending.good => {
+                Ok(M::decode(bytes::Bytes::from(body))?)
+            }
+            _ => bail!("{path} was refused"),
+        }
+    }
+
     /// Changes which parts of the responses on `stream` are kept, from the next message on.
     pub(crate) fn keep(&mut self, stream: u32, keep: Keep) {
         if let Some(state) = self.streams.get_mut(&stream) {
             state.inbound.keep_next = keep;
         }
+    }
+
+    /// Calls whose messages wait for flow control.
+    pub(crate) fn blocked_calls(&self) -> usize {
+        self.blocked.len()
     }
 
     /// Messages that [`Keep::Count`] has counted since the last call.

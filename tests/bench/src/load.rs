@@ -65,6 +65,10 @@ pub(crate) const THOUSAND: Crowd = Crowd {
 /// One in this many calls is checked.
 pub(crate) const CHECK_EVERY: u64 = 1_000;
 
+/// An open loop counts a request as failed if the server has not yet read so many earlier ones of its
+/// connection. Otherwise they would fill the generator's memory.
+const BLOCKED_MAX: usize = 1_000;
+
 /// Connections on which a load runs; dropping them ends it.
 pub(crate) type Running = JoinSet<Result<()>>;
 
@@ -179,7 +183,7 @@ impl<R: Requests> Callers<R> {
 
 fn settle<R: Requests>(meter: &Meter, start: Instant, ending: Ending, requests: &R) {
     if ending.messages != 1 || !ending.good {
-        meter.failed();
+        meter.failed(start);
     } else if R::COUNTS_ANSWERS {
         meter.done(start, ending.bytes);
     } else {
@@ -188,11 +192,11 @@ fn settle<R: Requests>(meter: &Meter, start: Instant, ending: Ending, requests: 
 }
 
 /// Starts an open loop of `rate` requests per second over all connections, which are spread over
-/// `ports`.
+/// `servers`.
 ///
 /// After it was told to stop, it still waits for the responses to its requests.
 pub(crate) async fn open_loop<R: Requests + 'static>(
-    ports: &[u16],
+    servers: &[impl Clone + Into<ServerAddress>],
     connections: usize,
     rate: f64,
     meter: &Meter,
@@ -201,7 +205,7 @@ pub(crate) async fn open_loop<R: Requests + 'static>(
     let mut running = JoinSet::new();
     let interval = Duration::from_secs_f64(connections as f64 / rate);
     for connection in 0..connections {
-        let link = Link::connect(ports[connection % ports.len()]).await?;
+        let link = Link::connect(servers[connection % servers.len()].clone()).await?;
         let offset = interval.mul_f64(connection as f64 / connections as f64);
         let first = now() + offset;
         running.spawn_local(call_on_time(
@@ -233,7 +237,9 @@ async fn call_on_time<R: Requests>(
             if woken < due {
                 break;
             }
-            if !meter.is_stopped() {
+            if !meter.is_stopped() && link.blocked_calls() >= BLOCKED_MAX {
+                meter.failed(woken);
+            } else if !meter.is_stopped() {
                 link.start(unary(R::PATH, tick, Keep::Nothing), &requests.next());
                 // Requests never wait for responses, so all of the server's delays count. How late
                 // this thread's own timer was does not.

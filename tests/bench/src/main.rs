@@ -22,6 +22,8 @@ struct Command {
 enum Suite {
     /// The traffic of a large Kubernetes cluster
     Kubernetes(ferrod_bench::kubernetes::Options),
+    /// What a polite client sees beside a greedy one
+    Neighbours(ferrod_bench::neighbours::Options),
     /// What the continuous backup loses and costs, and how fast it is replayed
     Backup(ferrod_bench::backup::Options),
 }
@@ -31,6 +33,7 @@ fn main() -> ExitCode {
     let ended = match &command.suite {
         Some(Suite::Kubernetes(options)) => ferrod_bench::kubernetes::run(options),
         Some(Suite::Backup(options)) => ferrod_bench::backup::run(options),
+        Some(Suite::Neighbours(options)) => ferrod_bench::neighbours::run(options),
         None => ferrod_bench::run(&command.options),
     };
     match ended {

@@ -15,6 +15,38 @@ pub(crate) fn measure(name: &'static str, unit: &'static str, value: f64) -> Mea
     Measure { name, unit, value }
 }
 
+/// The unit of [`incidents`].
+const IN_ALL_RUNS: &str = "in all runs";
+
+/// A count of what should not happen. It is added up over the runs, because a median would hide it.
+pub(crate) fn incidents(name: &'static str, count: u64) -> Measure {
+    measure(name, IN_ALL_RUNS, count as f64)
+}
+
+impl Measure {
+    /// The value of the same measure in another run.
+    pub(crate) fn value_in(&self, run: &[Measure]) -> Option<f64> {
+        let same = run
+            .iter()
+            .find(|other| (other.name, other.unit) == (self.name, self.unit));
+        same.map(|other| other.value)
+    }
+}
+
+/// The median of each measure over the runs, and the sum of [`incidents`].
+pub(crate) fn summarise(runs: &[Vec<Measure>]) -> Vec<Measure> {
+    let summary = |first: &Measure| {
+        let mut values: Vec<f64> = runs.iter().filter_map(|run| first.value_in(run)).collect();
+        values.sort_by(f64::total_cmp);
+        let value = match first.unit {
+            IN_ALL_RUNS => values.iter().sum(),
+            _ => values[(values.len() - 1) / 2].midpoint(values[values.len() / 2]),
+        };
+        measure(first.name, first.unit, value)
+    };
+    runs.iter().take(1).flatten().map(summary).collect()
+}
+
 /// A demand on ferrod's number, mostly on how it compares with the peer's.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(crate) enum Demand {
@@ -82,6 +114,13 @@ impl std::fmt::Display for Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn runs_give_their_median_and_all_incidents() {
+        let run = |(time, count)| vec![measure("time", "s", time), incidents("elections", count)];
+        let summary = summarise(&[(9.0, 0), (1.0, 1), (2.0, 0)].map(run));
+        assert_eq!((summary[0].value, summary[1].value), (2.0, 1.0));
+    }
 
     #[test]
     fn demands_judge_both_ways() {

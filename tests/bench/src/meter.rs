@@ -1,18 +1,21 @@
 //! Counters of a measurement window, and the server's resource usage during it.
 
 use std::cell::{Cell, RefCell};
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use ferrod_harness::clock::now;
-use ferrod_harness::usage::{Usage, usage, usage_of_all};
+use ferrod_harness::usage::{Usage, anonymous_memory, device_written_bytes, usage, usage_of_all};
 use hdrhistogram::Histogram;
 
 /// Shared by all connections of a load; one thread drives them, so no locks.
 #[derive(Debug, Clone)]
 pub(crate) struct Meter {
     inner: Rc<Inner>,
+    /// A folder on the device whose writes are counted.
+    folder: Option<PathBuf>,
 }
 
 #[derive(Debug)]
@@ -24,6 +27,7 @@ struct Inner {
     bytes: Cell<u64>,
     failed: Cell<u64>,
     latencies: RefCell<Histogram<u64>>,
+    failure_latencies: RefCell<Histogram<u64>>,
 }
 
 /// The results of one measurement window.
@@ -43,6 +47,8 @@ pub(crate) struct Window {
     pub(crate) used: Usage,
     /// Processor time of the load generator, in microseconds.
     pub(crate) own_cpu_us: u64,
+    /// Bytes that reached the device; see [`Meter::with_device_of`].
+    pub(crate) written: Option<u64>,
 }
 
 /// Resource usage at the start of a window.
@@ -51,6 +57,7 @@ pub(crate) struct Opened {
     at: Instant,
     server: Usage,
     own: Usage,
+    written: Option<u64>,
 }
 
 impl Meter {
@@ -65,17 +72,35 @@ impl Meter {
                 total: Cell::new(0),
                 bytes: Cell::new(0),
                 failed: Cell::new(0),
+                failure_latencies: RefCell::new(latencies.clone()),
                 latencies: RefCell::new(latencies),
             }),
+            folder: None,
         }
+    }
+
+    /// A meter whose windows also count the bytes written to the device of `folder`.
+    pub(crate) fn with_device_of(folder: &Path) -> Self {
+        Self {
+            folder: Some(folder.to_owned()),
+            ..Self::new()
+        }
+    }
+
+    fn written(&self) -> Option<u64> {
+        device_written_bytes(self.folder.as_ref()?)
     }
 
     /// Counts an operation that began at `start` and has ended now.
     pub(crate) fn done(&self, start: Instant, bytes: u64) {
         self.count(1, bytes);
+        self.record(&self.inner.latencies, start);
+    }
+
+    fn record(&self, latencies: &RefCell<Histogram<u64>>, start: Instant) {
         if self.inner.open.get() {
             let nanos = u64::try_from((now() - start).as_nanos()).unwrap_or(u64::MAX);
-            self.inner.latencies.borrow_mut().saturating_record(nanos);
+            latencies.borrow_mut().saturating_record(nanos);
         }
     }
 
@@ -89,7 +114,8 @@ impl Meter {
     }
 
     /// Counts an operation that the server refused.
-    pub(crate) fn failed(&self) {
+    pub(crate) fn failed(&self, start: Instant) {
+        self.record(&self.inner.failure_latencies, start);
         self.inner.failed.set(self.inner.failed.get() + 1);
     }
 
@@ -132,11 +158,17 @@ impl Meter {
         self.inner.latencies.borrow().clone()
     }
 
+    /// The same with those that failed.
+    pub(crate) fn waits(&self) -> Histogram<u64> {
+        self.latencies() + &*self.inner.failure_latencies.borrow()
+    }
+
     fn open(&self, pids: &[u32]) -> Result<Opened> {
         self.open_latencies();
         Ok(Opened {
             server: usage_of_all(pids)?,
             own: usage(std::process::id())?,
+            written: self.written(),
             at: now(),
         })
     }
@@ -154,9 +186,12 @@ impl Meter {
             latencies: self.inner.latencies.borrow().clone(),
             used: Usage {
                 cpu_us: after.cpu_us - opened.server.cpu_us,
-                written: after.written - opened.server.written,
             },
             own_cpu_us,
+            written: self
+                .written()
+                .zip(opened.written)
+                .map(|(after, before)| after - before),
         })
     }
 }
@@ -186,5 +221,15 @@ impl Window {
     /// Latency at `quantile`, in microseconds.
     pub(crate) fn latency(&self, quantile: f64) -> f64 {
         self.latencies.value_at_quantile(quantile) as f64 / 1e3
+    }
+}
+
+/// Keeps the most anonymous memory that any of the processes has had. Ends only when one of them does.
+pub(crate) async fn follow_memory(pids: &[u32], most: &mut u64) -> Result<()> {
+    loop {
+        for pid in pids {
+            *most = anonymous_memory(*pid)?.max(*most);
+        }
+        tokio::time::sleep(Duration::from_millis(250)).await;
     }
 }

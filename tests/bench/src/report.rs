@@ -109,7 +109,7 @@ impl Report {
     /// The table for the terminal.
     pub(crate) fn table(&self) -> String {
         let mut out = format!(
-            "{:<17} {:<20} {:>12} {:>12} {:<8} {:>7}  {:<18} verdict\n",
+            "{:<17} {:<20} {:>12} {:>12} {:<11} {:>7}  {:<18} verdict\n",
             "scenario", "measure", "subject", "peer", "unit", "ratio", "must (aim)"
         );
         for (at, row) in self.rows.iter().enumerate() {
@@ -117,7 +117,7 @@ impl Report {
                 out.push_str(&format!("\n{} members\n", row.members));
             }
             let line = format!(
-                "{:<17} {:<20} {:>12} {:>12} {:<8} {:>7}  {:<18} {}",
+                "{:<17} {:<20} {:>12} {:>12} {:<11} {:>7}  {:<18} {}",
                 row.scenario,
                 row.measure,
                 show(row.subject),

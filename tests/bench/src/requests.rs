@@ -1,15 +1,18 @@
 //! The requests of the scenarios.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use ferrod_proto::etcdserverpb::range_request::{SortOrder, SortTarget};
 use ferrod_proto::etcdserverpb::{
-    PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp, TxnRequest, TxnResponse,
-    request_op::Request,
+    LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, PutResponse, RangeRequest, RangeResponse,
+    RequestOp, TxnRequest, TxnResponse, request_op::Request,
 };
 use prost::Message;
 
 use super::load::Requests;
+use super::objects::{Resource, Values};
 
 /// All keys of the benchmark lie under this prefix.
 pub(crate) const PREFIX: &str = "/bench/";
@@ -26,6 +29,58 @@ pub(crate) fn value(rng: &mut fastrand::Rng, len: usize) -> Bytes {
     let mut value = vec![0; len];
     rng.fill(&mut value);
     value.into()
+}
+
+/// A request that belongs to one method.
+pub(crate) trait Method: Message + 'static {
+    const PATH: &'static str;
+}
+
+impl Method for PutRequest {
+    const PATH: &'static str = "/etcdserverpb.KV/Put";
+}
+
+impl Method for RangeRequest {
+    const PATH: &'static str = "/etcdserverpb.KV/Range";
+}
+
+impl Method for TxnRequest {
+    const PATH: &'static str = "/etcdserverpb.KV/Txn";
+}
+
+impl Method for LeaseGrantRequest {
+    const PATH: &'static str = "/etcdserverpb.Lease/LeaseGrant";
+}
+
+impl Method for LeaseKeepAliveRequest {
+    const PATH: &'static str = "/etcdserverpb.Lease/LeaseKeepAlive";
+}
+
+/// Requests that are made from their number, and of which only the status matters.
+#[derive(Debug)]
+pub(crate) struct Calls<M> {
+    request: fn(u64) -> M,
+    made: u64,
+}
+
+impl<M> Calls<M> {
+    pub(crate) fn new(request: fn(u64) -> M) -> Self {
+        Self { request, made: 0 }
+    }
+}
+
+impl<M: Method> Requests for Calls<M> {
+    type Message = M;
+    const PATH: &'static str = M::PATH;
+
+    fn next(&mut self) -> M {
+        self.made += 1;
+        (self.request)(self.made)
+    }
+
+    fn check(&self, _: &M, _: &[u8]) -> Result<()> {
+        Ok(())
+    }
 }
 
 /// Puts of random keys out of `keys`.
@@ -46,7 +101,7 @@ impl Puts {
 
 impl Requests for Puts {
     type Message = PutRequest;
-    const PATH: &'static str = "/etcdserverpb.KV/Put";
+    const PATH: &'static str = PutRequest::PATH;
 
     fn next(&mut self) -> PutRequest {
         PutRequest {
@@ -81,7 +136,7 @@ pub(crate) struct Gets {
 
 impl Requests for Gets {
     type Message = RangeRequest;
-    const PATH: &'static str = "/etcdserverpb.KV/Range";
+    const PATH: &'static str = RangeRequest::PATH;
 
     fn next(&mut self) -> RangeRequest {
         RangeRequest {
@@ -111,7 +166,7 @@ pub(crate) struct Lists {
 
 impl Requests for Lists {
     type Message = RangeRequest;
-    const PATH: &'static str = "/etcdserverpb.KV/Range";
+    const PATH: &'static str = RangeRequest::PATH;
     const COUNTS_ANSWERS: bool = true;
 
     fn next(&mut self) -> RangeRequest {
@@ -143,7 +198,7 @@ pub(crate) struct Sorts {
 
 impl Requests for Sorts {
     type Message = RangeRequest;
-    const PATH: &'static str = "/etcdserverpb.KV/Range";
+    const PATH: &'static str = RangeRequest::PATH;
 
     fn next(&mut self) -> RangeRequest {
         RangeRequest {
@@ -172,35 +227,56 @@ impl Requests for Sorts {
     }
 }
 
+/// The values that a store is filled with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Content {
+    /// So many bytes that do not compress.
+    Random(usize),
+    Pods,
+}
+
 /// Puts of every key once, several in a transaction.
 #[derive(Debug)]
 pub(crate) struct Fill {
-    pub(crate) next: u64,
-    pub(crate) end: u64,
-    pub(crate) rng: fastrand::Rng,
-    pub(crate) value_len: usize,
+    next: u64,
+    end: u64,
+    content: Content,
+    rng: fastrand::Rng,
+    pods: Values,
     /// Puts in a transaction.
-    pub(crate) batch_max: u64,
+    batch: u64,
 }
 
 impl Fill {
-    fn batch(&self) -> u64 {
-        // Stays under the default limits of 128 operations and 1.5 MiB.
-        (1_000_000 / self.value_len.max(1) as u64)
-            .clamp(1, self.batch_max)
-            .min(self.end - self.next)
+    pub(crate) fn new(keys: std::ops::Range<u64>, content: Content, batch_max: u64) -> Self {
+        let value_len = match content {
+            Content::Random(len) => len,
+            Content::Pods => Resource::Pods.value_len_mean(),
+        };
+        Self {
+            next: keys.start,
+            end: keys.end,
+            content,
+            rng: fastrand::Rng::with_seed(keys.start),
+            pods: Values::new(Resource::Pods, false),
+            // Stays under the default limits of 128 operations and 1.5 MiB.
+            batch: (1_000_000 / value_len.max(1) as u64).clamp(1, batch_max),
+        }
     }
 }
 
 impl Requests for Fill {
     type Message = TxnRequest;
-    const PATH: &'static str = "/etcdserverpb.KV/Txn";
+    const PATH: &'static str = TxnRequest::PATH;
 
     fn next(&mut self) -> TxnRequest {
-        let end = self.next + self.batch();
+        let end = self.end.min(self.next + self.batch);
         let success = (self.next..end)
             .map(|number| {
-                let value = value(&mut self.rng, self.value_len);
+                let value = match self.content {
+                    Content::Random(len) => value(&mut self.rng, len),
+                    Content::Pods => self.pods.make(number as usize, Duration::ZERO),
+                };
                 let put = PutRequest {
                     key: key(number),
                     value,

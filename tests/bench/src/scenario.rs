@@ -18,6 +18,7 @@ use anyhow::Result;
 pub(crate) use cluster::CLUSTER;
 
 use super::measure::{Demand, Measure};
+use super::requests::Content;
 use super::target::Target;
 
 /// One kind of work.
@@ -73,8 +74,7 @@ pub(crate) struct Scenario {
     pub(crate) work: &'static str,
     /// Keys put before it starts, at full scale.
     pub(crate) keys: u64,
-    /// Length of their values.
-    pub(crate) value_len: usize,
+    pub(crate) content: Content,
     pub(crate) kind: Kind,
     /// Demands on measures by name.
     pub(crate) demands: &'static [(&'static str, Demand)],
@@ -104,7 +104,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "put-many",
         work: "put, 1000 callers on 100 connections",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::PutMany,
         demands: &[
             ("rate", at_least(2.0, 5.0)),
@@ -115,7 +115,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "put-one",
         work: "put, 1 caller",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::PutOne,
         demands: &[("p50", at_most(1.0, 0.6))],
     },
@@ -123,7 +123,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "put-json",
         work: "put over the JSON gateway, 100 callers",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::PutJson,
         demands: &[
             ("rate", at_least(3.0, 6.0)),
@@ -134,7 +134,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "put-as-user",
         work: "put of a user with a role, against puts without authentication",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::PutAsUser,
         demands: &[("cpu to no users", below(1.1, 1.03))],
     },
@@ -142,7 +142,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "authenticate",
         work: "logins of one user, 32 callers on 16 connections",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::Authenticate,
         demands: &[("rate", at_least(20.0, 100.0))],
     },
@@ -150,7 +150,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "put-compact",
         work: "put at a fixed rate while compacting and flushing",
         keys: 100_000,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::PutCompact,
         demands: &[("p99.9", at_most(0.5, 0.1))],
     },
@@ -158,7 +158,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "put-1k",
         work: "put of 1 KiB values with churn",
         keys: 20_000,
-        value_len: 1 << 10,
+        content: Content::Random(1 << 10),
         kind: Kind::PutLarge(1 << 10),
         demands: &[("throughput", at_least(1.5, 3.0))],
     },
@@ -166,7 +166,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "put-10k",
         work: "put of 10 KiB values with churn",
         keys: 5_000,
-        value_len: 10 << 10,
+        content: Content::Random(10 << 10),
         kind: Kind::PutLarge(10 << 10),
         demands: &[("throughput", at_least(1.5, 3.0))],
     },
@@ -174,7 +174,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "put-100k",
         work: "put of 100 KiB values with churn",
         keys: 1_000,
-        value_len: 100 << 10,
+        content: Content::Random(100 << 10),
         kind: Kind::PutLarge(100 << 10),
         demands: &[("throughput", at_least(1.5, 3.0))],
     },
@@ -182,7 +182,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "list",
         work: "range of 10,000 keys of 1 KiB, 4 callers",
         keys: 10_000,
-        value_len: 1 << 10,
+        content: Content::Random(1 << 10),
         kind: Kind::List,
         demands: &[
             ("throughput", at_least(3.0, 8.0)),
@@ -190,10 +190,18 @@ pub(crate) const ALL: &[Scenario] = &[
         ],
     },
     Scenario {
+        name: "list-pods",
+        work: "range of 1,000 pods, 4 callers",
+        keys: 1_000,
+        content: Content::Pods,
+        kind: Kind::List,
+        demands: &[],
+    },
+    Scenario {
         name: "get",
         work: "linearizable get, 1000 callers on 100 connections",
         keys: 10_000,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::Get {
             serializable: false,
         },
@@ -203,7 +211,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "get-serializable",
         work: "serializable get, 1000 callers on 100 connections",
         keys: 10_000,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::Get { serializable: true },
         demands: TWICE_AT_HALF,
     },
@@ -211,7 +219,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "get-kv",
         work: "GET /kv/KEY, 1000 callers, against the JSON gateway",
         keys: 10_000,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::GetOverHttp("/kv"),
         demands: &[("rate", at_least(4.0, 8.0))],
     },
@@ -219,7 +227,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "get-v2",
         work: "GET /v2/keys/KEY, 1000 callers, against the JSON gateway",
         keys: 10_000,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::GetOverHttp("/v2/keys"),
         demands: &[("rate", at_least(4.0, 8.0))],
     },
@@ -227,7 +235,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "get-beside-sorts",
         work: "linearizable get, 1000/s, beside a client that sorts 400,000 keys by value",
         keys: 400_000,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::GetBesideSorts,
         demands: &[("p50", at_most(1.0, 0.3)), ("p99", at_most(1.0, 0.3))],
     },
@@ -235,7 +243,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "keep-alive",
         work: "lease keep-alives, 1000 leases on 100 streams",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::KeepAlive,
         demands: &[("rate", at_least(2.0, 5.0))],
     },
@@ -243,7 +251,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "watch",
         work: "1,000 watchers of one prefix, 16 writers",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::Watch,
         demands: &[("rate", at_least(3.0, 5.0))],
     },
@@ -251,7 +259,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "scrape",
         work: "/metrics with 10,000 watchers and 100,000 leases",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::Scrape,
         demands: &[("p99", below(20.0, 5.0))],
     },
@@ -259,7 +267,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "footprint",
         work: "1 M keys: memory, start to first read",
         keys: 1_000_000,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::Footprint,
         demands: &[
             ("memory", at_most(0.5, 0.3)),
@@ -271,7 +279,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "pages",
         work: "limit=500 pages over 1 M keys",
         keys: 1_000_000,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::Pages,
         demands: &[("whole walk", at_most(0.2, 0.03))],
     },
@@ -279,7 +287,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "dashboard",
         work: "dashboard: first rows of 1 M keys in one level, and ten open pages",
         keys: 1_000_000,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::Dashboard,
         demands: &[
             ("first rows", below(300.0, 100.0)),
@@ -290,7 +298,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "pages-pinned",
         work: "the same at the first page's revision, with puts",
         keys: 1_000_000,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::PagesPinned,
         demands: &[("whole walk", at_most(0.5, 0.1))],
     },
@@ -298,7 +306,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "churn",
         work: "random overwrites of 1 M keys, compaction every 10 s",
         keys: 1_000_000,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::Churn,
         demands: &[
             ("rate", at_least(2.0, 4.0)),
@@ -310,15 +318,15 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "churn-steady",
         work: "the same at a fixed rate: equal work",
         keys: 1_000_000,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::ChurnSteady,
         demands: &[],
     },
     Scenario {
         name: "snapshot-save",
-        work: "backups of 2 GB, one after the other, beside 1000 puts/s",
-        keys: 200_000,
-        value_len: 10 << 10,
+        work: "backups of 2 GB of pods, one after the other, beside 1000 puts/s",
+        keys: 240_000,
+        content: Content::Pods,
         kind: Kind::SnapshotSave,
         demands: &[
             ("throughput", at_least(2.0, 6.0)),
@@ -327,9 +335,9 @@ pub(crate) const ALL: &[Scenario] = &[
     },
     Scenario {
         name: "defrag",
-        work: "defragmentation of 2 GB beside 1000 puts/s",
-        keys: 200_000,
-        value_len: 10 << 10,
+        work: "defragmentation of 2 GB of pods beside 1000 puts/s",
+        keys: 240_000,
+        content: Content::Pods,
         kind: Kind::Defragment,
         demands: &[
             ("longest put", below(50.0, 10.0)),
@@ -338,9 +346,9 @@ pub(crate) const ALL: &[Scenario] = &[
     },
     Scenario {
         name: "restore",
-        work: "restore of a backup of 2 GB, and start to the first read",
-        keys: 200_000,
-        value_len: 10 << 10,
+        work: "restore of a backup of 2 GB of pods, and start to the first read",
+        keys: 240_000,
+        content: Content::Pods,
         kind: Kind::Restore,
         demands: &[("restore and start to first read", at_most(0.5, 0.2))],
     },
@@ -348,7 +356,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "overwritten",
         work: "all keys overwritten 10 times, then compacted and defragmented",
         keys: 200_000,
-        value_len: 1 << 10,
+        content: Content::Random(1 << 10),
         kind: Kind::Overwritten(1 << 10),
         demands: &[("file size", at_most(1.0, 0.5))],
     },
@@ -356,7 +364,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "put-tls",
         work: "put with TLS, 1000 callers on 100 connections",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::PutTls,
         demands: &[("cpu to plain", below(1.3, 1.15))],
     },
@@ -364,7 +372,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "connect-tls",
         work: "1,000 clients that connect at once with TLS, each for one get",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::ConnectTls,
         demands: &[
             ("until all have an answer", at_most(0.5, 0.2)),
@@ -426,6 +434,6 @@ impl Scenario {
             && !starts_anew(other)
             && self.keys > 0
             && self.keys == other.keys
-            && self.value_len == other.value_len
+            && self.content == other.content
     }
 }

@@ -12,7 +12,8 @@ use ferrod_tls::sets::Ca;
 use super::link::ServerAddress;
 use super::load::{Crowd, Running, closed_loop, finish};
 use super::meter::Meter;
-use super::requests::{Fill, PREFIX};
+use super::objects::end_of;
+use super::requests::{Content, Fill, PREFIX};
 
 /// The only flag of the members: the default quota is too small for some scenarios of minutes.
 pub(crate) const QUOTA: &str = "--quota-backend-bytes=8589934592";
@@ -63,6 +64,13 @@ impl Target {
 
     /// The same for a program with flags of its own.
     pub(crate) async fn of_program(program: Program, folder: &Path, size: Size) -> Result<Self> {
+        let mut target = Self::prepare(program, folder, size)?;
+        target.cluster.start_all().await?;
+        Ok(target)
+    }
+
+    /// The same without starting the members.
+    pub(crate) fn prepare(program: Program, folder: &Path, size: Size) -> Result<Self> {
         if folder.exists() {
             std::fs::remove_dir_all(folder).context("remove the last run")?;
         }
@@ -72,7 +80,6 @@ impl Target {
             1 => Some(serve_tls(&mut cluster, folder)?),
             _ => None,
         };
-        cluster.start_all().await?;
         Ok(Self {
             size,
             cluster,
@@ -117,8 +124,8 @@ impl Target {
         &self.folder
     }
 
-    /// Puts `keys` keys with values of `value_len` bytes.
-    pub(crate) async fn fill(&self, keys: u64, value_len: usize) -> Result<()> {
+    /// Puts `keys` keys.
+    pub(crate) async fn fill(&self, keys: u64, content: Content) -> Result<()> {
         const CONNECTIONS: u64 = 8;
         let meter = Meter::new();
         let crowd = Crowd {
@@ -128,17 +135,12 @@ impl Target {
         };
         let running = closed_loop(&self.ports(), crowd, &meter, |connection| {
             let connection = connection as u64;
-            Fill {
-                next: keys * connection / CONNECTIONS,
-                end: keys * (connection + 1) / CONNECTIONS,
-                rng: fastrand::Rng::with_seed(connection),
-                value_len,
-                batch_max: 100,
-            }
+            let share = keys * connection / CONNECTIONS..keys * (connection + 1) / CONNECTIONS;
+            Fill::new(share, content, 100)
         })
         .await?;
         finish(running).await?;
-        let count = self.count().await?;
+        let count = self.count(PREFIX).await?;
         ensure!(
             meter.refused() == 0,
             "{} transactions were refused",
@@ -148,10 +150,11 @@ impl Target {
         Ok(())
     }
 
-    async fn count(&self) -> Result<u64> {
+    /// The number of keys with this prefix.
+    pub(crate) async fn count(&self, prefix: &'static str) -> Result<u64> {
         let request = RangeRequest {
-            key: PREFIX.into(),
-            range_end: super::requests::PREFIX_END.into(),
+            key: prefix.into(),
+            range_end: end_of(prefix),
             count_only: true,
             ..Default::default()
         };

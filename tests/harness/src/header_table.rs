@@ -12,6 +12,8 @@ pub struct HeaderTable {
     sent: Vec<(&'static str, String)>,
     /// The token of the user who makes the calls.
     pub token: Option<String>,
+    /// The deadline of each call as gRPC writes it, such as `500m`.
+    pub timeout: Option<&'static str>,
 }
 
 impl HeaderTable {
@@ -23,6 +25,9 @@ impl HeaderTable {
         self.encode(":authority", authority, out);
         self.encode("content-type", "application/grpc", out);
         self.encode("te", "trailers", out);
+        if let Some(timeout) = self.timeout {
+            self.encode("grpc-timeout", timeout, out);
+        }
         if let Some(token) = self.token.take() {
             self.encode("token", &token, out);
             self.token = Some(token);

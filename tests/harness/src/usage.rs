@@ -1,6 +1,7 @@
-//! Resource usage of a process, from `/proc`.
+//! Resource usage of a process or a disk, from `/proc` and `/sys`.
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use anyhow::{Context, Result};
@@ -10,8 +11,6 @@ use anyhow::{Context, Result};
 pub struct Usage {
     /// User and system time of all threads, in microseconds.
     pub cpu_us: u64,
-    /// Bytes that the process caused to be written to storage.
-    pub written: u64,
 }
 
 /// Reads the counters of `pid`.
@@ -28,13 +27,8 @@ pub fn usage(pid: u32) -> Result<Usage> {
         .split_whitespace()
         .collect();
     let ticks: u64 = fields[11].parse::<u64>()? + fields[12].parse::<u64>()?;
-    let written = std::fs::read_to_string(format!("/proc/{pid}/io"))
-        .ok()
-        .and_then(|io| field(&io, "write_bytes:"))
-        .unwrap_or(0);
     Ok(Usage {
         cpu_us: ticks * 1_000_000 / rustix::param::clock_ticks_per_second(),
-        written,
     })
 }
 
@@ -45,9 +39,7 @@ pub fn usage(pid: u32) -> Result<Usage> {
 pub fn usage_of_all(pids: &[u32]) -> Result<Usage> {
     let mut sum = Usage::default();
     for pid in pids {
-        let one = usage(*pid)?;
-        sum.cpu_us += one.cpu_us;
-        sum.written += one.written;
+        sum.cpu_us += usage(*pid)?.cpu_us;
     }
     Ok(sum)
 }
@@ -90,6 +82,19 @@ pub fn read_bytes(pid: u32) -> Result<u64> {
     field(&io, "read_bytes:").context("the kernel reports read_bytes")
 }
 
+/// Bytes that all processes have written to the block device of `path`; `None` if it has none.
+///
+/// The count of a process would have a whole folio of the page cache for each small write.
+pub fn device_written_bytes(path: &Path) -> Option<u64> {
+    /// The kernel counts in this unit on all devices.
+    const SECTOR_BYTES: u64 = 512;
+    let device = path.metadata().ok()?.dev();
+    let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
+    let stat = std::fs::read_to_string(format!("/sys/dev/block/{major}:{minor}/stat")).ok()?;
+    let sectors: u64 = stat.split_whitespace().nth(6)?.parse().ok()?;
+    Some(sectors * SECTOR_BYTES)
+}
+
 pub(crate) fn field(text: &str, name: &str) -> Option<u64> {
     let line = text.lines().find(|line| line.starts_with(name))?;
     line[name.len()..].split_whitespace().next()?.parse().ok()
@@ -100,7 +105,6 @@ pub(crate) fn field(text: &str, name: &str) -> Option<u64> {
 /// # Errors
 /// When a folder cannot be read.
 pub fn disk_use(dir: &Path, skip: &str) -> Result<u64> {
-    use std::os::unix::fs::MetadataExt;
     let mut total = 0;
     for entry in std::fs::read_dir(dir).with_context(|| format!("read {}", dir.display()))? {
         let entry = entry?;

@@ -16,6 +16,7 @@ use super::{BackupBench, Compared, EXTRA_MEMORY};
 use crate::load::{Running, finish, open_loop};
 use crate::measure::measure;
 use crate::meter::Meter;
+use crate::requests::Content;
 use crate::target::Target;
 
 /// 1 GB at full scale.
@@ -50,7 +51,9 @@ pub(super) async fn run(bench: &BackupBench<'_>) -> Result<Vec<Compared>> {
     })?;
     let mut target = bench.start(bench.plain(), 1).await?;
     eprintln!("memory: filling the store");
-    target.fill(target.size.keys(KEYS), VALUE_LEN).await?;
+    target
+        .fill(target.size.keys(KEYS), Content::Random(VALUE_LEN))
+        .await?;
 
     eprintln!("memory: with the backup");
     let buffer = (BUFFER_BYTES * target.size.scale) as u64;

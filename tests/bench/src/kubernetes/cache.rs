@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use ferrod_proto::mvccpb::event::EventType;
 use ferrod_proto::mvccpb::{Event, KeyValue};
 
-use super::objects::{Resource, slot_of};
+use crate::objects::{Resource, slot_of};
 
 /// The objects of a resource at one revision.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,8 +37,9 @@ impl Cache {
         Ok(())
     }
 
-    /// Fails if an event was lost, repeated or changed, or has another previous row.
-    pub(super) fn apply(&mut self, event: &Event) -> Result<()> {
+    /// Fails if an event was lost, repeated or changed, or has another previous row. Without
+    /// previous rows, a lost update is only found if a list or the end of the run comes next.
+    pub(super) fn apply(&mut self, event: &Event, has_prev_kv: bool) -> Result<()> {
         let row = event.kv.as_ref().context("an event has no row")?;
         let (revision, last) = (row.mod_revision, self.revision);
         ensure!(revision > last, "revision {revision} came after {last}");
@@ -48,9 +49,15 @@ impl Cache {
         }
         let previous = event.prev_kv.as_ref().map_or(0, |row| row.mod_revision);
         let known = std::mem::replace(self.slot(row)?, if is_put { revision } else { 0 });
+        let is_new = is_put && row.create_revision == revision;
         ensure!(
-            previous == known,
-            "the event at {revision} follows {previous}, and not {known}"
+            is_new == (known == 0),
+            "a creation or a delete before {revision} is missing"
+        );
+        let expected = if has_prev_kv { known } else { 0 };
+        ensure!(
+            previous == expected,
+            "the event at {revision} follows {previous}, and not {expected}"
         );
         self.revision = revision;
         Ok(())
@@ -58,7 +65,8 @@ impl Cache {
 
     fn check_value(&self, row: &KeyValue) -> Result<()> {
         let len = row.value.len();
-        ensure!(len == self.resource.value_len(), "a value of {len} bytes");
+        let expected = slot_of(&row.key).map(|slot| self.resource.value_len(slot));
+        ensure!(Some(len) == expected, "a value of {len} bytes");
         Ok(())
     }
 
@@ -87,11 +95,25 @@ mod tests {
     }
 
     #[test]
+    fn without_previous_rows_a_lost_creation_is_found() {
+        let with = update(5, 6, Resource::Leases.value_len(0));
+        let without = Event {
+            prev_kv: None,
+            ..with.clone()
+        };
+        let cache = |known| Cache::new(Resource::Leases, 5, vec![known]);
+        cache(5).apply(&without, false).unwrap();
+        assert!(cache(5).apply(&with, false).is_err());
+        assert!(cache(0).apply(&without, false).is_err());
+    }
+
+    #[test]
     fn lost_repeated_and_cut_events_are_found() {
+        let len = Resource::Leases.value_len(0);
         let mut cache = Cache::new(Resource::Leases, 5, vec![5]);
-        cache.apply(&update(5, 6, 800)).unwrap();
-        for wrong in [update(7, 8, 800), update(5, 6, 800), update(6, 7, 799)] {
-            assert!(cache.clone().apply(&wrong).is_err());
+        cache.apply(&update(5, 6, len), true).unwrap();
+        for wrong in [update(7, 8, len), update(5, 6, len), update(6, 7, len - 1)] {
+            assert!(cache.clone().apply(&wrong, true).is_err());
         }
     }
 }

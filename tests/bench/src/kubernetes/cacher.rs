@@ -1,6 +1,5 @@
 //! The reads of one apiserver from one resource: its watch, and its lists.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -12,10 +11,11 @@ use ferrod_proto::etcdserverpb::{
 };
 
 use super::cache::Cache;
-use super::objects::{Resource, stamp_of};
+use super::consistent::ConsistentReads;
 use super::timeline::Timeline;
-use super::traffic::{APISERVERS, CHECKS_APART, LIST_RATE, Traffic};
+use super::traffic::{APISERVERS, CHECKS_APART, READS_APART, Traffic};
 use crate::link::{Call, Keep, Link};
+use crate::objects::{Resource, end_of, stamp_of};
 
 pub(super) const RANGE: &str = "/etcdserverpb.KV/Range";
 pub(super) const WATCH_TAG: u32 = u32::MAX;
@@ -23,31 +23,46 @@ pub(super) const PAGE_TAG: u32 = u32::MAX - 1;
 pub(super) const REVISION_TAG: u32 = u32::MAX - 2;
 
 const PAGE_ROWS: i64 = 10_000;
-const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
-const PROGRESS_TIMEOUT: Duration = Duration::from_secs(3);
 /// After a restart, the lag counts from the first event that is this recent.
 const CAUGHT_UP: Duration = Duration::from_millis(100);
 const NEVER: Duration = Duration::MAX;
 
-/// Opens a stream with a watcher like those of an apiserver, and returns the stream.
-pub(super) fn watch(link: &mut Link, key: Bytes, range_end: Bytes, from: i64) -> u32 {
+/// A watcher like those of an apiserver.
+pub(super) fn watcher(prefix: &str, traffic: &Traffic) -> WatchCreateRequest {
+    WatchCreateRequest {
+        key: prefix.to_owned().into(),
+        range_end: end_of(prefix),
+        watch_id: 1,
+        prev_kv: traffic.has_prev_kv(),
+        progress_notify: true,
+        ..WatchCreateRequest::default()
+    }
+}
+
+/// Opens a stream with this watcher, and returns the stream.
+pub(super) fn watch(link: &mut Link, watcher: WatchCreateRequest) -> u32 {
     let call = Call {
         unary: false,
         ..Call::unary("/etcdserverpb.Watch/Watch", WATCH_TAG, Keep::Bytes)
     };
-    link.start(call, &create(key, range_end, from, 1))
+    link.start(call, &request(RequestUnion::CreateRequest(watcher)))
 }
 
-fn create(key: Bytes, range_end: Bytes, start_revision: i64, watch_id: i64) -> WatchRequest {
-    request(RequestUnion::CreateRequest(WatchCreateRequest {
+/// The page of a list that begins at `key`.
+pub(super) fn page(resource: Resource, key: Bytes, revision: i64) -> RangeRequest {
+    RangeRequest {
         key,
-        range_end,
-        start_revision,
-        watch_id,
-        prev_kv: true,
-        progress_notify: true,
-        ..WatchCreateRequest::default()
-    }))
+        range_end: resource.end(),
+        limit: PAGE_ROWS,
+        revision,
+        ..RangeRequest::default()
+    }
+}
+
+/// Where the page after this one begins.
+pub(super) fn next_key(page: &RangeResponse) -> Option<Bytes> {
+    let last = page.kvs.last().filter(|_| page.more)?;
+    Some([&last.key[..], b"\0"].concat().into())
 }
 
 fn request(request: RequestUnion) -> WatchRequest {
@@ -69,13 +84,11 @@ pub(super) struct Cacher {
     resource: Resource,
     pub(super) cache: Cache,
     stream: u32,
-    watch_id: i64,
+    watcher: WatchCreateRequest,
     /// From a restart until the new watcher is up to date.
     is_behind: bool,
     list: Option<List>,
-    /// Consistent lists: the revision for which each waits, and since when.
-    waiting: VecDeque<(i64, Duration)>,
-    next_progress: Duration,
+    reads: ConsistentReads,
     next_consistent: Duration,
     next_check: Duration,
     restart: Duration,
@@ -89,20 +102,26 @@ impl Cacher {
         apiserver: usize,
         cache: Cache,
     ) -> Self {
-        let key = resource.prefix().into();
+        let watcher = WatchCreateRequest {
+            start_revision: cache.revision + 1,
+            ..watcher(resource.prefix(), traffic)
+        };
         let when = |applies: bool, at| if traffic.lists && applies { at } else { NEVER };
         // The apiserver that restarts is the last to check.
         let turn = ((apiserver + APISERVERS - 1) % APISERVERS) as u32;
         Self {
             resource,
-            stream: watch(link, key, resource.end(), cache.revision + 1),
+            stream: watch(link, watcher.clone()),
             cache,
-            watch_id: 1,
+            watcher,
             is_behind: false,
             list: None,
-            waiting: VecDeque::new(),
-            next_progress: NEVER,
-            next_consistent: when(resource == Resource::Pods, PROGRESS_INTERVAL * turn / 2),
+            reads: ConsistentReads::default(),
+            next_consistent: match traffic.has_consistent_reads(resource) {
+                // The caches do not read at the same moment.
+                true => READS_APART * (turn * 4 + resource as u32) / (APISERVERS as u32 * 4),
+                false => NEVER,
+            },
             next_check: when(true, traffic.period.mul_f64(0.4) + CHECKS_APART * turn),
             restart: when(apiserver == 0, traffic.period.mul_f64(1.3)),
         }
@@ -114,7 +133,8 @@ impl Cacher {
             .list
             .is_none()
             .then(|| self.next_check.min(self.restart));
-        let others = self.next_progress.min(self.next_consistent);
+        let progress = self.reads.progress_due().unwrap_or(NEVER);
+        let others = progress.min(self.next_consistent);
         others.min(lists.unwrap_or(NEVER))
     }
 
@@ -129,33 +149,24 @@ impl Cacher {
 
     pub(super) fn act(&mut self, link: &mut Link, now: Duration) -> Result<()> {
         if self.next_consistent <= now {
-            self.next_consistent += Duration::from_secs_f64(APISERVERS as f64 / LIST_RATE);
+            self.next_consistent += READS_APART;
+            self.reads.begin(now);
             let missing = RangeRequest {
                 key: self.resource.prefix().into(),
                 ..RangeRequest::default()
             };
             link.start(Call::unary(RANGE, REVISION_TAG, Keep::Bytes), &missing);
         }
-        if self.next_progress <= now {
-            self.next_progress = NEVER;
-            self.waiting
-                .retain(|(wanted, _)| *wanted > self.cache.revision);
-            if let Some((_, since)) = self.waiting.front() {
-                ensure!(
-                    now - *since < PROGRESS_TIMEOUT,
-                    "a consistent list timed out"
-                );
-                let progress = RequestUnion::ProgressRequest(WatchProgressRequest {});
-                link.send(self.stream, &request(progress));
-                self.next_progress = now + PROGRESS_INTERVAL;
-            }
+        if self.reads.take_progress(now)? {
+            let progress = RequestUnion::ProgressRequest(WatchProgressRequest {});
+            link.send(self.stream, &request(progress));
         }
         if self.list.is_none() && self.restart <= now {
-            let watch_id = self.watch_id;
+            let watch_id = self.watcher.watch_id;
             let cancel = RequestUnion::CancelRequest(WatchCancelRequest { watch_id });
             link.send(self.stream, &request(cancel));
-            (self.restart, self.watch_id, self.is_behind) = (NEVER, watch_id + 1, true);
-            self.waiting.clear();
+            (self.restart, self.watcher.watch_id, self.is_behind) = (NEVER, watch_id + 1, true);
+            self.reads.abandon();
             self.begin_list(link, 0, None);
         }
         if self.list.is_none() && self.next_check <= now {
@@ -173,13 +184,7 @@ impl Cacher {
     }
 
     fn ask_page(&self, link: &mut Link, key: Bytes, revision: i64) {
-        let page = RangeRequest {
-            key,
-            range_end: self.resource.end(),
-            limit: PAGE_ROWS,
-            revision,
-            ..RangeRequest::default()
-        };
+        let page = page(self.resource, key, revision);
         link.start(Call::unary(RANGE, PAGE_TAG, Keep::Bytes), &page);
     }
 
@@ -191,32 +196,39 @@ impl Cacher {
         page.kvs
             .iter()
             .try_for_each(|row| list.found.add_listed(row))?;
-        if let Some(last) = page.kvs.last().filter(|_| page.more) {
-            let next = [&last.key[..], b"\0"].concat();
-            self.ask_page(link, next.into(), list.found.revision);
+        if let Some(next) = next_key(page) {
+            self.ask_page(link, next, list.found.revision);
             self.list = Some(list);
         } else if let Some(expected) = list.expected {
             ensure!(list.found == expected, "a list differs from the cache");
         } else {
             self.cache = list.found;
-            let (key, end) = (self.resource.prefix().into(), self.resource.end());
-            let from = self.cache.revision + 1;
-            link.send(self.stream, &create(key, end, from, self.watch_id));
+            self.watcher.start_revision = self.cache.revision + 1;
+            let create = RequestUnion::CreateRequest(self.watcher.clone());
+            link.send(self.stream, &request(create));
         }
         Ok(())
     }
 
-    /// Lets a consistent list wait until the cache has this revision.
-    pub(super) fn on_revision(&mut self, revision: i64, now: Duration) {
-        if !self.is_behind {
-            self.waiting.push_back((revision, now));
-            self.next_progress = self.next_progress.min(now + PROGRESS_INTERVAL);
+    /// Lets a consistent read wait until the cache has this revision.
+    pub(super) fn on_revision(&mut self, revision: i64, timeline: &Timeline) -> Result<()> {
+        self.reads.on_revision(revision, timeline.elapsed())?;
+        if self.is_behind {
+            self.reads.abandon();
+        }
+        self.serve_reads(timeline);
+        Ok(())
+    }
+
+    fn serve_reads(&mut self, timeline: &Timeline) {
+        while let Some(began) = self.reads.pop_served(self.cache.revision) {
+            timeline.read(began, timeline.elapsed());
         }
     }
 
     pub(super) fn on_watch(&mut self, response: &WatchResponse, timeline: &Timeline) -> Result<()> {
         let is_for_all = response.watch_id == -1 && !self.is_behind;
-        if response.watch_id != self.watch_id && !is_for_all {
+        if response.watch_id != self.watcher.watch_id && !is_for_all {
             return Ok(());
         }
         ensure!(
@@ -230,7 +242,7 @@ impl Cacher {
         }
         let now = timeline.elapsed();
         for event in &response.events {
-            self.cache.apply(event)?;
+            self.cache.apply(event, self.watcher.prev_kv)?;
             if let Some(due) = event.kv.as_ref().and_then(|row| stamp_of(&row.value)) {
                 self.is_behind &= now.saturating_sub(due) > CAUGHT_UP;
                 if !self.is_behind {
@@ -238,6 +250,7 @@ impl Cacher {
                 }
             }
         }
+        self.serve_reads(timeline);
         Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! The rate of writes at which each thread would fill a core of its own.
 //!
-//! One connection writes as fast as three members allow, and watches its writes with their previous
-//! values. The writes are divided by the processor time of each thread of the leader.
+//! One connection writes as fast as three members allow, and watches its writes as an apiserver
+//! does. The writes are divided by the processor time of each thread of the leader.
 
 use std::time::Duration;
 
@@ -12,12 +12,13 @@ use ferrod_proto::etcdserverpb::request_op::Request;
 use ferrod_proto::etcdserverpb::{PutRequest, TxnResponse};
 use prost::Message as _;
 
-use super::cacher::{WATCH_TAG, watch};
-use super::objects::{Resource, Values};
+use super::cacher::{WATCH_TAG, watch, watcher};
 use super::store::{Store, TXN};
+use super::traffic::Traffic;
 use super::writer::if_unchanged;
 use crate::link::{Call, Event, Keep, Link};
 use crate::measure::{Measure, measure};
+use crate::objects::{Resource, Values};
 
 const LENGTH: Duration = Duration::from_secs(6);
 const IN_FLIGHT: usize = 200;
@@ -27,14 +28,15 @@ const THREADS: [&str; 6] = ["serve", "node", "peer", "wal", "apply", "flush"];
 
 pub(super) async fn measure_with(
     store: &Store,
+    traffic: &Traffic,
     resource: Resource,
     unit: &'static str,
 ) -> Result<Vec<Measure>> {
     let leader = store.cluster.leader().await?;
     let mut link = Link::connect(store.addresses[leader].clone()).await?;
     link.turn(&mut Vec::new()).await?;
-    watch(&mut link, resource.prefix().into(), resource.end(), 0);
-    let values = Values::new(resource.value_len(), false);
+    watch(&mut link, watcher(resource.prefix(), traffic));
+    let values = Values::new(resource, traffic.encrypted);
     let mut revisions = vec![0; IN_FLIGHT * OBJECTS_EACH];
     let write = |link: &mut Link, slot: usize, revision| {
         let key = resource.key(slot, 0);

@@ -45,7 +45,8 @@ pub(super) struct Connection {
     /// `None` for events, which are not watched and have a lease instead.
     cacher: Option<Cacher>,
     lease: SharedLease,
-    in_flight: HashMap<u32, Write>,
+    /// With the time at which each was sent.
+    in_flight: HashMap<u32, (Write, Duration)>,
     next_tag: u32,
 }
 
@@ -134,7 +135,7 @@ impl Connection {
             let (write, txn) = self.writer.take(self.lease.id);
             self.link
                 .start(Call::unary(TXN, self.next_tag, Keep::Bytes), &txn);
-            self.in_flight.insert(self.next_tag, write);
+            self.in_flight.insert(self.next_tag, (write, now));
             self.next_tag += 1;
         }
         Ok(Duration::MAX)
@@ -178,7 +179,7 @@ impl Connection {
             }
             (REVISION_TAG, Some(cacher)) => {
                 let header = RangeResponse::decode(body)?.header;
-                cacher.on_revision(header.context("no header")?.revision, now);
+                cacher.on_revision(header.context("no header")?.revision, &self.timeline)?;
             }
             (GRANT_TAG, _) => {
                 self.lease = SharedLease {
@@ -189,12 +190,12 @@ impl Connection {
                 };
             }
             _ => {
-                let write = self.in_flight.remove(&tag).context("two responses")?;
+                let (write, sent) = self.in_flight.remove(&tag).context("two responses")?;
                 let response = TxnResponse::decode(body)?;
                 ensure!(response.succeeded, "an object has changed by itself");
                 let revision = response.header.context("no header")?.revision;
                 self.writer.acknowledged(write, revision);
-                self.timeline.written(write.due, now);
+                self.timeline.written(write.due, sent, now);
             }
         }
         Ok(())

@@ -6,10 +6,10 @@ use std::time::Duration;
 use anyhow::Result;
 use ferrod_harness::Cluster;
 
-use super::objects::Resource;
 use super::run::Apiservers;
 use super::store::Store;
 use super::traffic::Traffic;
+use crate::objects::Resource;
 
 /// A compaction every 20 seconds.
 const FACTOR: u32 = 15;
@@ -29,7 +29,7 @@ impl LargeStore {
         bytes: u64,
     ) -> Result<Self> {
         let traffic = Traffic {
-            pods: (bytes as usize / Resource::Pods.value_len()).max(nodes),
+            pods: (bytes as usize / Resource::Pods.value_len_mean()).max(nodes),
             length: Duration::from_secs(3600),
             lists: false,
             ..Traffic::of(nodes, FACTOR, true)

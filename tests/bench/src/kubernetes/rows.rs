@@ -1,41 +1,46 @@
 //! The measurements, each on one program.
 
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use ferrod_harness::clock::now;
 use ferrod_harness::page_cache::{Ballast, drop_cached, page_out};
-use ferrod_harness::usage::{read_bytes, usage_of_all};
+use ferrod_harness::usage::{device_written_bytes, read_bytes, usage_of_all};
 use ferrod_proto::etcdserverpb::{MemberPromoteRequest, RangeRequest};
 
+use super::bulk_reads::{self, WarmList, beside_busy};
 use super::cacher::RANGE;
-use super::objects::Resource;
 use super::run::{Apiservers, Outcome, current_revision};
+use super::score::Search;
 use super::store::Store;
 use super::traffic::Traffic;
-use super::{Options, ceilings, chart};
+use super::{Options, ceilings, chart, space};
+use crate::comparison::Side;
 use crate::link::Link;
-use crate::measure::{Measure, measure};
-
-/// Pause after a fill, for flushes and for the disk.
-const SETTLE: Duration = Duration::from_secs(6);
-const STEADY: Duration = Duration::from_secs(20);
-/// The score is not searched below or above these numbers of nodes.
-const NODES: std::ops::RangeInclusive<usize> = 100..=400_000;
+use crate::measure::{Measure, measure, summarise};
+use crate::objects::Resource;
 
 /// One program that is measured.
 pub(super) struct Subject<'o> {
-    /// For progress and charts.
-    pub(super) name: &'static str,
-    pub(super) binary: &'o Path,
-    pub(super) folder: PathBuf,
+    pub(super) side: &'o Side,
     pub(super) options: &'o Options,
 }
 
 impl Subject<'_> {
     fn traffic(&self, nodes: usize) -> Traffic {
-        Traffic::of(nodes, self.options.factor, self.options.encrypted)
+        Traffic {
+            release: self.options.traffic,
+            ..Traffic::of(nodes, self.options.factor, self.options.encrypted)
+        }
+    }
+
+    fn steady(&self, nodes: usize) -> Traffic {
+        self.traffic(nodes)
+            .steady(Duration::from_secs(self.options.seconds))
+    }
+
+    async fn start(&self, members: usize) -> Result<Store> {
+        Store::start(&self.side.binary, &self.side.folder(), members).await
     }
 
     fn scaled(&self, objects: usize) -> usize {
@@ -43,16 +48,16 @@ impl Subject<'_> {
     }
 
     async fn prepare(&self, members: usize, traffic: Traffic) -> Result<(Store, Apiservers)> {
-        let store = Store::start(self.binary, &self.folder, members).await?;
+        let store = self.start(members).await?;
         let revisions = store.fill(&traffic).await?;
         let apiservers = Apiservers::connect(&store, traffic, revisions).await?;
-        tokio::time::sleep(SETTLE.min(traffic.length)).await;
+        store.settle().await?;
         Ok((store, apiservers))
     }
 
     async fn run(&self, label: &str, apiservers: Apiservers) -> Result<Outcome> {
         let outcome = apiservers.run().await?;
-        let title = format!("{} {label}", self.name);
+        let title = format!("{} {label}", self.side.name());
         eprintln!("{title}: {outcome}");
         if let Some(folder) = &self.options.charts {
             std::fs::create_dir_all(folder)?;
@@ -62,65 +67,130 @@ impl Subject<'_> {
         Ok(outcome)
     }
 
-    /// Returns the first run of this size that holds.
-    async fn step(&self, members: usize, nodes: usize) -> Result<Option<Outcome>> {
-        for _ in 0..self.options.attempts {
-            let (_store, apiservers) = self.prepare(members, self.traffic(nodes)).await?;
+    /// The search begins at the given sizes for the subject and the peer, unless options name others.
+    pub(super) async fn score(
+        &self,
+        members: usize,
+        [ours, theirs]: [u32; 2],
+    ) -> Result<Vec<Measure>> {
+        let options = self.options;
+        let search = Search {
+            from: match self.side.is_peer {
+                true => options.peer_from.unwrap_or(theirs),
+                false => options.from.unwrap_or(ours),
+            },
+            step_percent: (!options.once).then_some(options.step),
+            runs: options.comparison.runs,
+        };
+        let run = async |nodes| {
+            let traffic = Traffic {
+                gives_up: true,
+                ..self.traffic(nodes as usize)
+            };
+            let (_store, apiservers) = self.prepare(members, traffic).await?;
             let label = format!("{members} members {nodes} nodes");
             let outcome = self.run(&label, apiservers).await?;
-            if outcome.holds() {
-                return Ok(Some(outcome));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Doubles or halves the nodes until the limit is passed, and then tries the middle.
-    pub(super) async fn score(&self, members: usize, from: usize) -> Result<Vec<Measure>> {
-        let (mut best, mut failed, mut nodes) = (None, None, from);
-        while NODES.contains(&nodes) {
-            let is_middle = best.is_some() && failed.is_some();
-            match self.step(members, nodes).await? {
-                Some(outcome) => best = Some((nodes, outcome)),
-                None => failed = Some(nodes),
-            }
-            nodes = match (&best, failed) {
-                _ if is_middle || self.options.once => break,
-                (Some((held, _)), Some(_)) => held * 3 / 2,
-                (Some(_), None) => nodes * 2,
-                (None, _) => nodes / 2,
-            };
-        }
-        let (nodes, outcome) = best.context("no run held")?;
-        Ok(vec![
-            measure("score", "nodes", nodes as f64),
-            measure("at it: p99 of writes", "ms", outcome.writes.quantile(0.99)),
-            measure("at it: members", "cores", outcome.cores),
-            measure("at it: generator", "cores", outcome.own_cores),
-            measure("at it: memory", "MB", outcome.memory as f64 / 1e6),
-        ])
+            Ok(outcome.holds().then_some(vec![
+                measure("at it: p99 of writes", "ms", outcome.writes.quantile(0.99)),
+                measure("at it: p99 of reads", "ms", outcome.reads.quantile(0.99)),
+                measure("at it: members", "cores", outcome.cores),
+                measure("at it: generator", "cores", outcome.own_cores),
+                measure("at it: memory", "MB", outcome.memory as f64 / 1e6),
+            ]))
+        };
+        search.score(run).await
     }
 
     pub(super) async fn cpu(&self) -> Result<Vec<Measure>> {
-        let traffic = self.traffic(2_000).steady(STEADY);
-        let (store, apiservers) = self.prepare(3, traffic).await?;
-        let (used, idle) = (usage_of_all(&store.pids())?, STEADY / 2);
-        tokio::time::sleep(idle).await;
-        let idle_us = usage_of_all(&store.pids())?.cpu_us - used.cpu_us;
+        let (store, apiservers) = self.prepare(3, self.steady(2_000)).await?;
+        let before = device_written_bytes(&self.side.folder());
         let outcome = self.run("cpu", apiservers).await?.whole()?;
-        Ok(vec![
+        let (writes, sent, reads) = (&outcome.writes, &outcome.round_trips, &outcome.reads);
+        let mut measures = vec![
             measure("members", "cores", outcome.cores),
-            measure("p50 of writes", "ms", outcome.writes.quantile(0.5)),
-            measure("idle", "cores", idle_us as f64 / idle.as_micros() as f64),
-        ])
+            measure("p50 of writes", "ms", writes.quantile(0.5)),
+            measure("p50 of writes from sending", "ms", sent.quantile(0.5)),
+            measure("p99 of writes", "ms", writes.quantile(0.99)),
+        ];
+        if reads.count() > 0 {
+            measures.push(measure("p50 of consistent gets", "ms", reads.quantile(0.5)));
+            measures.push(measure(
+                "p99 of consistent gets",
+                "ms",
+                reads.quantile(0.99),
+            ));
+        }
+        // Rows that are still in memory count too.
+        store.settle().await?;
+        if let Some((before, after)) = before.zip(device_written_bytes(&self.side.folder())) {
+            let each = (after - before) as f64 / writes.count() as f64;
+            measures.push(measure("to the device for a write", "KB", each / 1e3));
+        }
+        Ok(measures)
+    }
+
+    pub(super) async fn idle(&self) -> Result<Vec<Measure>> {
+        let traffic = self.steady(2_000);
+        let (store, _apiservers) = self.prepare(3, traffic).await?;
+        let before = usage_of_all(&store.pids())?;
+        tokio::time::sleep(traffic.length).await;
+        let cpu_us = usage_of_all(&store.pids())?.cpu_us - before.cpu_us;
+        let cores = cpu_us as f64 / traffic.length.as_micros() as f64;
+        Ok(vec![measure("members", "cores", cores)])
+    }
+
+    /// Repeats a read of one member that has only pods, all in the page cache.
+    async fn read_pods(
+        &self,
+        pods: usize,
+        read: impl AsyncFn(&Store, &mut WarmList) -> Result<Vec<Measure>>,
+    ) -> Result<Vec<Measure>> {
+        let traffic = Traffic {
+            pods: self.scaled(pods),
+            ..self.traffic(0)
+        };
+        let store = self.start(1).await?;
+        let revisions = store.fill(&traffic).await?;
+        store.settle().await?;
+        let mut list = WarmList::read(&store, &revisions[Resource::Pods as usize]).await?;
+        let mut runs = Vec::new();
+        for _ in 0..self.options.comparison.runs {
+            runs.push(read(&store, &mut list).await?);
+        }
+        Ok(summarise(&runs))
+    }
+
+    pub(super) async fn list(&self) -> Result<Vec<Measure>> {
+        self.read_pods(45_000, async |store, list| list.measure(store).await)
+            .await
+    }
+
+    pub(super) async fn save(&self) -> Result<Vec<Measure>> {
+        let ctl = self.side.ctl()?;
+        self.read_pods(45_000, async |store, _| bulk_reads::save(store, &ctl).await)
+            .await
+    }
+
+    pub(super) async fn busy(&self) -> Result<Vec<Measure>> {
+        let ctl = self.side.ctl()?;
+        self.read_pods(18_000, async |store, list| {
+            let listed = beside_busy(3, list.measure(store)).await?;
+            let saved = beside_busy(3, bulk_reads::save(store, &ctl)).await?;
+            Ok([listed, saved].concat())
+        })
+        .await
+    }
+
+    pub(super) async fn space(&self) -> Result<Vec<Measure>> {
+        space::by_size(&self.start(1).await?, self.scaled(8_000_000)).await
     }
 
     pub(super) async fn cold(&self) -> Result<Vec<Measure>> {
         const GETS: usize = 1000;
         let traffic = Traffic {
-            pods: self.scaled(200_000),
+            pods: self.scaled(235_000),
             scatters: true,
-            ..self.traffic(5_000).steady(STEADY / 2)
+            ..self.steady(5_000)
         };
         let (store, apiservers) = self.prepare(1, traffic).await?;
         let (pid, data) = (store.pids()[0], store.cluster.setup(0).data_dir());
@@ -162,31 +232,15 @@ impl Subject<'_> {
         Ok(vec![measure("p99 with one, to without", "×", ratios[1])])
     }
 
-    /// An hour of a cluster of 300 nodes, 30 times as fast.
     pub(super) async fn file(&self) -> Result<Vec<Measure>> {
-        const SPEED: u32 = 30;
-        let real = Traffic::of(300, 1, self.options.encrypted);
-        let traffic = Traffic {
-            rate_nodes: real.nodes * SPEED as usize,
-            period: real.period / SPEED,
-            event_ttl: real.event_ttl / SPEED,
-            length: real.event_ttl / SPEED,
-            lists: false,
-            ..real
-        };
-        let (store, apiservers) = self.prepare(1, traffic).await?;
-        self.run("file", apiservers).await?.whole()?;
-        Ok(vec![measure(
-            "files",
-            "MB",
-            store.file_bytes()? as f64 / 1e6,
-        )])
+        let traffic = Traffic::of(self.scaled(2_500), 1, self.options.encrypted);
+        space::after_churn(&self.start(1).await?, &traffic).await
     }
 
     pub(super) async fn join(&self) -> Result<Vec<Measure>> {
         const LIMIT: Duration = Duration::from_secs(600);
         let traffic = Traffic {
-            pods: self.scaled(500_000),
+            pods: self.scaled(585_000),
             lists: false,
             length: LIMIT,
             ..self.traffic(1_000)
@@ -213,8 +267,9 @@ impl Subject<'_> {
     pub(super) async fn ceilings(&self) -> Result<Vec<Measure>> {
         let mut measures = Vec::new();
         for (resource, unit) in [(Resource::Leases, "leases/s"), (Resource::Pods, "pods/s")] {
-            let store = Store::start(self.binary, &self.folder, 3).await?;
-            measures.extend(ceilings::measure_with(&store, resource, unit).await?);
+            let store = self.start(3).await?;
+            measures
+                .extend(ceilings::measure_with(&store, &self.traffic(0), resource, unit).await?);
         }
         Ok(measures)
     }
@@ -222,8 +277,8 @@ impl Subject<'_> {
     /// 10 M objects with 30 GB, and 8 GB of memory.
     pub(super) async fn large(&self) -> Result<Vec<Measure>> {
         let traffic = Traffic {
-            pods: self.scaled(2_400_000),
-            events: self.scaled(7_600_000),
+            pods: self.scaled(3_000_000),
+            events: self.scaled(7_000_000),
             event_ttl: Duration::from_secs(3600 * 24 * 30),
             lists: false,
             scatters: true,

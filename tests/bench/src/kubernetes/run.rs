@@ -3,21 +3,22 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
 use ferrod_harness::Client;
-use ferrod_harness::usage::{anonymous_memory, usage, usage_of_all};
-use ferrod_proto::etcdserverpb::{CompactionRequest, RangeRequest};
+use ferrod_harness::usage::{usage, usage_of_all};
+use ferrod_proto::etcdserverpb::{CompactionRequest, RangeRequest, WatchCreateRequest};
 use tokio::task::JoinSet;
 
 use super::cache::Cache;
-use super::cacher::{Cacher, watch};
+use super::cacher::{Cacher, watch, watcher};
 use super::connection::Connection;
-use super::objects::{Resource, Values};
 use super::store::Store;
 use super::timeline::{Latencies, Timeline};
 use super::traffic::{APISERVERS, IDLE_RESOURCES, Traffic};
 use super::writer::{self, Objects, Writer};
 use crate::link::{Event, Link, ServerAddress};
+use crate::meter::follow_memory;
+use crate::objects::{Resource, Values};
 
 /// The p99 of writes and of the lag of watches at which a run still holds, in milliseconds.
 const P99_MAX: f64 = 100.0;
@@ -27,6 +28,8 @@ const P99_MAX: f64 = 100.0;
 pub(super) struct Outcome {
     pub(super) writes: Latencies,
     pub(super) lags: Latencies,
+    pub(super) round_trips: Latencies,
+    pub(super) reads: Latencies,
     /// Why it ended early.
     pub(super) failure: Option<String>,
     /// Processor time of all members, in cores.
@@ -95,7 +98,8 @@ impl Apiservers {
                 links.push((resource, apiserver, connect(address).await?));
             }
             for (number, address) in (0..IDLE_RESOURCES).zip(&mut addresses) {
-                background.spawn_local(watch_idly(connect(address).await?, number));
+                let watcher = watcher(&format!("/registry/idle-{number}/"), &traffic);
+                background.spawn_local(watch_idly(connect(address).await?, watcher));
             }
         }
         Ok(Self {
@@ -111,7 +115,7 @@ impl Apiservers {
     pub(super) async fn run(mut self) -> Result<Outcome> {
         let traffic = self.traffic;
         let revision = current_revision(&self.client).await?;
-        let values = |r: Resource| Rc::new(Values::new(r.value_len(), traffic.encrypted));
+        let values = |r: Resource| Rc::new(Values::new(r, traffic.encrypted));
         let values = Resource::ALL.map(values);
         let objects: Vec<Objects> = self.revisions.iter().map(|r| writer::objects(r)).collect();
         let timeline = Rc::new(Timeline::new());
@@ -136,11 +140,14 @@ impl Apiservers {
             ended = finish(running) => ended,
             Some(Ok(Err(error))) = self.background.join_next() => Err(error),
             Err(error) = follow_memory(&self.pids, &mut memory) => Err(error),
+            () = lost(&traffic, &timeline), if traffic.gives_up => Err(anyhow!("too many slow writes")),
         };
         let cores = |cpu_us: u64| cpu_us as f64 / 1e6 / timeline.elapsed().as_secs_f64();
         Ok(Outcome {
             writes: timeline.writes.take(),
             lags: timeline.lags.take(),
+            round_trips: timeline.round_trips.take(),
+            reads: timeline.reads.take(),
             failure: ended.err().map(|error| format!("{error:#}")),
             cores: cores(usage_of_all(&self.pids)?.cpu_us - used.cpu_us),
             own_cores: cores(own()?.cpu_us - own_used.cpu_us),
@@ -168,18 +175,17 @@ async fn finish(mut running: JoinSet<Result<(Connection, Objects)>>) -> Result<(
     draining.join_all().await.into_iter().collect()
 }
 
-async fn follow_memory(pids: &[u32], most: &mut u64) -> Result<()> {
-    loop {
-        for pid in pids {
-            *most = anonymous_memory(*pid)?.max(*most);
-        }
-        tokio::time::sleep(Duration::from_millis(250)).await;
+/// Returns when so many writes were slow that the rest cannot bring the p99 back.
+async fn lost(traffic: &Traffic, timeline: &Timeline) {
+    // The number of writes is random, so this leaves a margin.
+    let slow_max = (traffic.writes() * 0.012) as u64;
+    while timeline.writes.borrow().count_above(P99_MAX) <= slow_max {
+        tokio::time::sleep(Duration::from_secs(1)).await;
     }
 }
 
-async fn watch_idly(mut link: Link, number: usize) -> Result<()> {
-    let key = |end| format!("/registry/idle-{number}{end}").into();
-    watch(&mut link, key('/'), key('0'), 0);
+async fn watch_idly(mut link: Link, watcher: WatchCreateRequest) -> Result<()> {
+    watch(&mut link, watcher);
     let mut events = Vec::new();
     loop {
         link.turn(&mut events).await?;

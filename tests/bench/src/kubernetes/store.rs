@@ -1,31 +1,25 @@
 //! The members that are measured, with mutual TLS to clients and peers, and their first objects.
 
-use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
-use ferrod_harness::usage::disk_use;
+use anyhow::{Context, Result, anyhow, ensure};
+use ferrod_harness::usage::{disk_use, usage_of_all};
 use ferrod_harness::{Cluster, Member, Program, free_port};
 use ferrod_proto::etcdserverpb::request_op::Request;
-use ferrod_proto::etcdserverpb::{
-    LeaseGrantRequest, PutRequest, RequestOp, TxnRequest, TxnResponse,
-};
+use ferrod_proto::etcdserverpb::{CompactionRequest, LeaseGrantRequest, PutRequest};
 use ferrod_tls::sets::Ca;
-use prost::Message as _;
 
-use super::objects::{Resource, Values};
+use super::batches::write_all;
+use super::run::current_revision;
 use super::traffic::Traffic;
-use crate::link::{Call, Event, Keep, Link, ServerAddress};
+use crate::link::{Link, ServerAddress};
+use crate::objects::{Resource, Values};
 
 pub(super) const TXN: &str = "/etcdserverpb.KV/Txn";
 pub(super) const GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
 /// Events that share a lease.
 pub(super) const EVENTS_PER_LEASE: usize = 1000;
-
-/// Bytes of values in a transaction of the fill. etcd keeps thousands of entries in memory.
-const FILL_BYTES: usize = 80_000;
-const FILL_IN_FLIGHT: usize = 64;
 
 /// Running members, on data of their own until they are dropped.
 #[derive(Debug)]
@@ -87,13 +81,50 @@ impl Store {
         disk_use(&self.cluster.setup(0).data_dir(), "wal")
     }
 
+    /// A connection without TLS.
+    pub(super) async fn link_to_leader(&self) -> Result<Link> {
+        Link::connect(
+            self.cluster
+                .setup(self.cluster.leader().await?)
+                .client_port(),
+        )
+        .await
+    }
+
+    /// Compacts, and waits until the first member has deleted the rows.
+    pub(super) async fn compact(&self, revision: i64) -> Result<()> {
+        let request = CompactionRequest {
+            revision,
+            physical: true,
+        };
+        self.cluster.client(0).await?.kv().compact(request).await?;
+        Ok(())
+    }
+
+    /// Brings all rows into the database, as a compaction does. The newest revision is left for the
+    /// traffic to compact.
+    pub(super) async fn flush(&self) -> Result<()> {
+        let revision = current_revision(&self.cluster.client(0).await?).await?;
+        self.compact(revision - 1).await
+    }
+
+    /// Flushes, and waits up to 6 s until the members use less than a fifth of a core.
+    pub(super) async fn settle(&self) -> Result<()> {
+        const LOOK_US: u64 = 300_000;
+        self.flush().await?;
+        for _ in 0..20 {
+            let before = usage_of_all(&self.pids())?.cpu_us;
+            tokio::time::sleep(Duration::from_micros(LOOK_US)).await;
+            if usage_of_all(&self.pids())?.cpu_us - before < LOOK_US / 5 {
+                break;
+            }
+        }
+        Ok(())
+    }
+
     /// Creates the objects, and returns their revisions for each resource.
     pub(super) async fn fill(&self, traffic: &Traffic) -> Result<Vec<Vec<i64>>> {
-        let port = self
-            .cluster
-            .setup(self.cluster.leader().await?)
-            .client_port();
-        let mut link = Link::connect(port).await?;
+        let mut link = self.link_to_leader().await?;
         let mut revisions = Vec::new();
         for resource in Resource::ALL {
             revisions.push(fill(&mut link, traffic, resource).await?);
@@ -116,45 +147,16 @@ async fn fill(link: &mut Link, traffic: &Traffic, resource: Resource) -> Result<
     if has_leases {
         grant_leases(link, traffic).await?;
     }
-    let values = Values::new(resource.value_len(), traffic.encrypted);
-    let put = |slot: usize| RequestOp {
-        request: Some(Request::RequestPut(PutRequest {
+    let values = Values::new(resource, traffic.encrypted);
+    let put = |slot: usize| {
+        Request::RequestPut(PutRequest {
             key: resource.key(slot, 0),
             value: values.make(slot, Duration::ZERO),
             lease: i64::from(has_leases) * (1 + slot / EVENTS_PER_LEASE) as i64,
             ..PutRequest::default()
-        })),
+        })
     };
-    let mut revisions = vec![0; count];
-    let batch = FILL_BYTES / resource.value_len();
-    let mut firsts = (0..count).step_by(batch);
-    let (mut in_flight, mut events) = (HashMap::new(), Vec::new());
-    loop {
-        for first in firsts.by_ref().take(FILL_IN_FLIGHT - in_flight.len()) {
-            let slots = first..count.min(first + batch);
-            let txn = TxnRequest {
-                success: slots.clone().map(put).collect(),
-                ..TxnRequest::default()
-            };
-            link.start(Call::unary(TXN, first as u32, Keep::Bytes), &txn);
-            in_flight.insert(first as u32, slots);
-        }
-        if in_flight.is_empty() {
-            return Ok(revisions);
-        }
-        link.turn(&mut events).await?;
-        for event in events.drain(..) {
-            match event {
-                Event::Message { tag, body } => {
-                    let header = TxnResponse::decode(&body[..])?.header;
-                    let slots = in_flight.remove(&tag).context("two responses")?;
-                    revisions[slots].fill(header.context("no header")?.revision);
-                }
-                Event::Closed(ending) if !ending.good => bail!("the fill was refused"),
-                Event::Closed(_) => {}
-            }
-        }
-    }
+    write_all(link, (0..count).map(put)).await
 }
 
 /// Grants the leases of the first events. They end one after the other, as if the events had come

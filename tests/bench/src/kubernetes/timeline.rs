@@ -28,6 +28,13 @@ impl Latencies {
         self.0.iter().map(Histogram::len).sum()
     }
 
+    /// How many took longer than this.
+    pub(super) fn count_above(&self, millis: f64) -> u64 {
+        let above =
+            |second: &Histogram<u32>| second.len() - second.count_between(0, (millis * 1e3) as u64);
+        self.0.iter().map(above).sum()
+    }
+
     /// A quantile of these seconds, in milliseconds.
     pub(super) fn within(&self, seconds: Range<usize>, quantile: f64) -> f64 {
         let mut sum = empty();
@@ -54,6 +61,10 @@ pub(super) struct Timeline {
     pub(super) writes: RefCell<Latencies>,
     /// From when a write was due until a watcher had its event.
     pub(super) lags: RefCell<Latencies>,
+    /// Writes from when they were sent. The generator's timer is late by about a millisecond.
+    pub(super) round_trips: RefCell<Latencies>,
+    /// Consistent reads from when they asked for the revision.
+    pub(super) reads: RefCell<Latencies>,
 }
 
 impl Timeline {
@@ -62,6 +73,8 @@ impl Timeline {
             began: now(),
             writes: RefCell::default(),
             lags: RefCell::default(),
+            round_trips: RefCell::default(),
+            reads: RefCell::default(),
         }
     }
 
@@ -73,7 +86,12 @@ impl Timeline {
         tokio::time::sleep_until((self.began + elapsed).into()).await;
     }
 
-    pub(super) fn written(&self, due: Duration, at: Duration) {
+    pub(super) fn read(&self, began: Duration, at: Duration) {
+        self.reads.borrow_mut().record(began, at - began);
+    }
+
+    pub(super) fn written(&self, due: Duration, sent: Duration, at: Duration) {
+        self.round_trips.borrow_mut().record(due, at - sent);
         self.writes.borrow_mut().record(due, at.saturating_sub(due));
     }
 

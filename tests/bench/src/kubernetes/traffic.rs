@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::objects::Resource;
+use crate::objects::Resource;
 
 pub(super) const APISERVERS: usize = 5;
 /// Resources that are never written. Each has a connection and a watch at each apiserver.
@@ -13,8 +13,19 @@ const EVENT_TTL: Duration = Duration::from_secs(3600);
 /// Each apiserver checks its caches every 375 s on average. This is never shortened, because the
 /// bytes that are read in a second would grow by the same factor.
 pub(super) const CHECKS_APART: Duration = Duration::from_secs(375 / APISERVERS as u64);
-/// Consistent lists in a second, of all apiservers.
-pub(super) const LIST_RATE: f64 = 20.0;
+/// Between the consistent reads from one cache. That makes 20 in a second for each resource.
+pub(super) const READS_APART: Duration = Duration::from_millis(250);
+
+/// A release of Kubernetes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Release {
+    /// Watches with previous values
+    #[value(name = "1.37")]
+    V1_37,
+    /// Watches without them, and consistent gets that wait for the watch
+    #[value(name = "1.38")]
+    V1_38,
+}
 
 /// The traffic of one run.
 #[derive(Debug, Clone, Copy)]
@@ -35,6 +46,9 @@ pub(super) struct Traffic {
     /// Whether each write of a pod changes a random old one, and not one that has just started.
     pub(super) scatters: bool,
     pub(super) encrypted: bool,
+    pub(super) release: Release,
+    /// Whether the run ends as soon as it cannot hold any more.
+    pub(super) gives_up: bool,
 }
 
 impl Traffic {
@@ -54,6 +68,8 @@ impl Traffic {
             lists: true,
             scatters: false,
             encrypted,
+            release: Release::V1_37,
+            gives_up: false,
         }
     }
 
@@ -65,6 +81,21 @@ impl Traffic {
             lists: false,
             ..self
         }
+    }
+
+    pub(super) fn has_prev_kv(&self) -> bool {
+        self.release == Release::V1_37
+    }
+
+    /// Whether a watched resource has consistent lists or gets, which look the same to the store.
+    pub(super) fn has_consistent_reads(&self, resource: Resource) -> bool {
+        self.release == Release::V1_38 || (self.lists && resource == Resource::Pods)
+    }
+
+    /// The expected number of writes in the whole run.
+    pub(super) fn writes(&self) -> f64 {
+        let rates = Resource::ALL.map(|resource| self.rate(resource));
+        rates.iter().sum::<f64>() * self.length.as_secs_f64()
     }
 
     pub(super) fn objects(&self, resource: Resource) -> usize {

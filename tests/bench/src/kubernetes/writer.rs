@@ -13,8 +13,8 @@ use ferrod_proto::etcdserverpb::{
     Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
 };
 
-use super::objects::{Resource, Values};
 use super::traffic::{APISERVERS, Traffic};
+use crate::objects::{Resource, Values};
 
 /// A pod replaces another one, and is written seven times.
 const POD_STEPS: u8 = 8;

@@ -10,17 +10,21 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, SignatureScheme};
 use tokio::io::{AsyncReadExt as _, Interest};
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream};
 
 /// Space for one read, which may have many responses.
 const READ_BYTES: usize = 256 << 10;
 
-/// The address at which a member listens on this machine.
+/// The address at which a member listens on this machine, and how it is called.
 #[derive(Debug, Clone)]
 pub(crate) struct ServerAddress {
     pub(crate) port: u16,
     /// For a port with TLS.
     pub(crate) tls: Option<Arc<ClientConfig>>,
+    /// The loopback address to call from, if not the usual one.
+    pub(crate) source: Option<Ipv4Addr>,
+    /// The deadline of each call as gRPC writes it, such as `500m`.
+    pub(crate) timeout: Option<&'static str>,
 }
 
 impl ServerAddress {
@@ -41,15 +45,20 @@ impl ServerAddress {
         let mut config = Arc::make_mut(&mut tls).dangerous();
         config.set_certificate_verifier(Arc::new(NoChecks));
         Ok(Self {
-            port,
             tls: Some(tls),
+            ..port.into()
         })
     }
 }
 
 impl From<u16> for ServerAddress {
     fn from(port: u16) -> Self {
-        Self { port, tls: None }
+        Self {
+            port,
+            tls: None,
+            source: None,
+            timeout: None,
+        }
     }
 }
 
@@ -64,7 +73,11 @@ pub(super) struct Socket {
 
 impl Socket {
     pub(super) async fn connect(address: ServerAddress) -> Result<Self> {
-        let tcp = TcpStream::connect((Ipv4Addr::LOCALHOST, address.port));
+        let tcp = TcpSocket::new_v4()?;
+        if let Some(source) = address.source {
+            tcp.bind((source, 0).into()).context("bind")?;
+        }
+        let tcp = tcp.connect((Ipv4Addr::LOCALHOST, address.port).into());
         let tcp = tcp.await.context("connect")?;
         tcp.set_nodelay(true)?;
         let name = ServerName::from(std::net::IpAddr::from(Ipv4Addr::LOCALHOST));

@@ -16,7 +16,7 @@ use super::{Kind, Scenario, at_least, at_most, below};
 use crate::load::{THOUSAND, closed_loop, open_loop};
 use crate::measure::{Measure, measure};
 use crate::meter::{Meter, Window};
-use crate::requests::{Gets, Puts};
+use crate::requests::{Content, Gets, Puts};
 use crate::target::Target;
 
 /// Gets per second whose latency is measured during puts. They are so few that they cause no load.
@@ -30,7 +30,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "put-many",
         work: "put, 1000 callers on 100 connections to all members",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::PutMany,
         demands: &[
             ("rate", at_least(2.0, 4.0)),
@@ -43,7 +43,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "put-one",
         work: "put, 1 caller at the leader",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::PutOne,
         demands: &[("p50", at_most(1.0, 0.7))],
     },
@@ -51,7 +51,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "get",
         work: "linearizable get, 1000 callers on 100 connections to all members",
         keys: KEYS,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::Get {
             serializable: false,
         },
@@ -61,7 +61,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "get-while-writing",
         work: "linearizable get on all members beside 1000 callers that put",
         keys: KEYS,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::GetWhileWriting,
         demands: &[("get p99", at_most(0.3, 0.1))],
     },
@@ -69,7 +69,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "slow-disk",
         work: "1000 callers that put, and gets, at two members while the third takes 1 s for a sync",
         keys: KEYS,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::SlowDisk,
         demands: &[
             ("loss of put rate", below(15.0, 5.0)),
@@ -79,9 +79,9 @@ pub(crate) const CLUSTER: &[Scenario] = &[
     },
     Scenario {
         name: "rejoin",
-        work: "a member that has lost its data comes back to 1 GB; once more beside 16 callers that put",
+        work: "a member that has lost its data comes back to 1 GB of pods; once more beside 16 callers that put",
         keys: 0,
-        value_len: 1 << 10,
+        content: Content::Pods,
         kind: Kind::Rejoin,
         demands: &[
             ("back in step", at_most(0.7, 0.3)),
@@ -92,7 +92,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "failover",
         work: "leader killed: until the first put is acknowledged elsewhere",
         keys: KEYS,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::Killed,
         demands: &[("p99", below(2_500.0, 300.0))],
     },
@@ -100,7 +100,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "proxied-failover",
         work: "leader killed behind a proxy that still accepts connections: until the first put",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::KilledBehindProxy,
         demands: &[("p99", at_most(0.5, 0.2))],
     },
@@ -108,7 +108,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "writers-failover",
         work: "4 clients one put after the other at all members, leader killed: longest wait of any",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::KilledBesideWriters,
         demands: &[("p99", below(500.0, 150.0))],
     },
@@ -116,7 +116,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "move-leader",
         work: "leader moved while 500 puts/s arrive at all members",
         keys: KEYS,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::Moved,
         demands: &[
             ("requests lost", below(0.0, 0.0)),
@@ -127,7 +127,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "from-etcd-rolling",
         work: "all etcd members restart as this program, the leader last, with 500 puts/s at each that has restarted",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::RolledFromEtcd,
         demands: &[("longest wait of all moves", below(1000.0, 200.0))],
     },
@@ -135,7 +135,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "from-etcd-start",
         work: "an etcd member with 2 GB restarts as this program, beside 1000 puts/s",
         keys: 0,
-        value_len: 10 << 10,
+        content: Content::Random(10 << 10),
         kind: Kind::ConvertedFromEtcd,
         demands: &[("start to first read", at_most(1.3, 0.7))],
     },
@@ -143,7 +143,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "beside-two-etcds",
         work: "put, 1000 callers on 100 connections to this program and two etcds, one of which leads",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::PutBesideEtcd(2),
         demands: &[("rate", at_least(1.0, 1.5))],
     },
@@ -151,7 +151,7 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         name: "beside-one-etcd",
         work: "put, 1000 callers on 100 connections to two members of this program, one of which leads, and an etcd",
         keys: 0,
-        value_len: 256,
+        content: Content::Random(256),
         kind: Kind::PutBesideEtcd(1),
         demands: &[("rate", at_least(1.0, 1.5))],
     },

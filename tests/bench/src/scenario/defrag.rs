@@ -8,7 +8,8 @@ use ferrod_harness::clock::{now, poll};
 use ferrod_proto::etcdserverpb::DefragmentRequest;
 
 use super::backups::puts_beside;
-use crate::measure::{Measure, measure};
+use crate::measure::{Measure, incidents, measure};
+use crate::requests::Content;
 use crate::target::Target;
 
 /// How often each key is written.
@@ -36,7 +37,7 @@ pub(super) async fn stall(target: &Target, keys: u64) -> Result<Vec<Measure>> {
         measure("put p99", "µs", beside.p99()),
         measure("put p99, idle", "µs", idle.p99()),
         // etcd refuses most of them.
-        measure("refused puts", "", beside.refused as f64),
+        incidents("refused puts", beside.refused),
         measure("defragmentation", "ms", took.as_secs_f64() * 1e3),
     ])
 }
@@ -61,7 +62,7 @@ pub(super) async fn overwritten(
 ) -> Result<Vec<Measure>> {
     // The first version was written before the scenario began.
     for _version in 1..VERSIONS {
-        target.fill(keys, value_len).await?;
+        target.fill(keys, Content::Random(value_len)).await?;
     }
     target.compact(true).await?;
     let before = target.file_size()?;

@@ -81,7 +81,7 @@ async fn call(
         }
         match answer.starts_with(b"HTTP/1.1 200") {
             true => meter.done(start, 0),
-            false => meter.failed(),
+            false => meter.failed(start),
         }
     }
     Ok(())

@@ -26,7 +26,7 @@ pub(super) async fn many(target: &Target) -> Result<Vec<Measure>> {
 
 /// The measures count only the puts that were acknowledged.
 pub(super) async fn many_despite_refusals(target: &Target) -> Result<(Window, Vec<Measure>)> {
-    let (meter, size) = (Meter::new(), target.size);
+    let (meter, size) = (Meter::with_device_of(target.folder()), target.size);
     let load = closed_loop(&target.ports(), THOUSAND, &meter, |connection| {
         Puts::new(connection as u64, 1_000_000, 256)
     })
@@ -43,7 +43,7 @@ pub(super) async fn many_despite_refusals(target: &Target) -> Result<(Window, Ve
         let megabytes = bytes as f64 / 1e6;
         measures.push(measure("memory after 30,000 puts", "MB", megabytes));
     }
-    measures.push(measure("written per op", "B", written_each(&window)));
+    measures.extend(written_each(&window));
     Ok((window, measures))
 }
 
@@ -85,7 +85,7 @@ pub(super) async fn churn(target: &Target, keys: u64) -> Result<Vec<Measure>> {
     let every = Some(Duration::from_secs(10));
     let window = closed(target, &target.ports(), THOUSAND, keys, 256, every, seconds).await?;
     let mut measures = common(target, &window)?;
-    measures.push(measure("written per op", "B", written_each(&window)));
+    measures.extend(written_each(&window));
     measures.push(measure("file size", "MB", target.file_size()? as f64 / 1e6));
     Ok(measures)
 }
@@ -133,7 +133,7 @@ pub(super) async fn large(target: &Target, keys: u64, len: usize) -> Result<Vec<
     .await?;
     let mut measures = vec![measure("throughput", "MB/s", window.megabytes())];
     measures.extend(common(target, &window)?);
-    measures.push(measure("written per op", "B", written_each(&window)));
+    measures.extend(written_each(&window));
     measures.push(measure("file size", "MB", target.file_size()? as f64 / 1e6));
     Ok(measures)
 }
@@ -175,7 +175,7 @@ async fn closed(
     compact_every: Option<Duration>,
     seconds: f64,
 ) -> Result<Window> {
-    let meter = Meter::new();
+    let meter = Meter::with_device_of(target.folder());
     let load = closed_loop(ports, crowd, &meter, |connection| {
         Puts::new(connection as u64, keys, value_len)
     })
@@ -210,6 +210,7 @@ fn common(target: &Target, window: &Window) -> Result<Vec<Measure>> {
     ])
 }
 
-fn written_each(window: &Window) -> f64 {
-    window.used.written as f64 / window.count.max(1) as f64
+fn written_each(window: &Window) -> Option<Measure> {
+    let bytes = window.written? as f64 / window.count.max(1) as f64;
+    Some(measure("written per op", "B", bytes))
 }

@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use ferrod_harness::clock::now;
 use ferrod_harness::usage::{anonymous_memory, usage_of_all};
 use ferrod_proto::etcdserverpb::{RangeRequest, RangeResponse};
-use prost::Message;
 
-use crate::link::{Call, Event, Keep, Link};
-use crate::load::{Crowd, THOUSAND, closed_loop, open_loop};
+use crate::link::Link;
+use crate::load::{Crowd, Requests as _, THOUSAND, closed_loop, open_loop};
 use crate::measure::{Measure, measure};
 use crate::meter::Meter;
 use crate::requests::{Gets, Lists, PREFIX, PREFIX_END, Puts, Sorts};
@@ -155,7 +154,7 @@ async fn walk(target: &Target, keys: u64, pinned: bool) -> Result<Vec<Measure>> 
         ..Default::default()
     };
     loop {
-        let page = fetch(&mut link, &request).await?;
+        let page: RangeResponse = link.fetch(Lists::PATH, &request).await?;
         seen += page.kvs.len() as u64;
         pages += 1;
         let Some(last) = page.kvs.last().filter(|_| page.more) else {
@@ -178,29 +177,4 @@ async fn walk(target: &Target, keys: u64, pinned: bool) -> Result<Vec<Measure>> 
         ),
         measure("cpu per page", "µs", cpu_us as f64 / f64::from(pages)),
     ])
-}
-
-async fn fetch(link: &mut Link, request: &RangeRequest) -> Result<RangeResponse> {
-    link.start(
-        Call {
-            path: "/etcdserverpb.KV/Range",
-            tag: 0,
-            unary: true,
-            keep: Keep::Bytes,
-        },
-        request,
-    );
-    let (mut events, mut page) = (Vec::new(), None);
-    loop {
-        link.turn(&mut events).await?;
-        for event in events.drain(..) {
-            match event {
-                Event::Message { body, .. } => page = Some(RangeResponse::decode(&body[..])?),
-                Event::Closed(ending) => match page {
-                    Some(page) if ending.good => return Ok(page),
-                    _ => bail!("a page was refused"),
-                },
-            }
-        }
-    }
 }

@@ -5,11 +5,11 @@ use ferrod_harness::clock::now;
 use ferrod_harness::pages;
 use ferrod_proto::etcdserverpb::LeaseGrantRequest;
 
-use super::streams::watch_link;
 use crate::load::{Running, finish};
 use crate::measure::{Measure, measure};
 use crate::meter::Meter;
 use crate::target::Target;
+use crate::watchers::{watch_link, watcher_of_all};
 
 const WATCHERS: u32 = 10_000;
 const WATCH_STREAMS: u32 = 100;
@@ -20,7 +20,7 @@ const CALLERS: i64 = 50;
 pub(super) async fn metrics(target: &Target) -> Result<Vec<Measure>> {
     let mut links = Vec::new();
     for _ in 0..WATCH_STREAMS {
-        links.push(watch_link(target.port(), WATCHERS / WATCH_STREAMS).await?);
+        links.push(watch_link(target.port(), watcher_of_all(), WATCHERS / WATCH_STREAMS).await?);
     }
     grant_leases(target).await?;
     let meter = Meter::new();

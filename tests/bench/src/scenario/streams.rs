@@ -5,8 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 use ferrod_harness::clock::{now, poll};
 use ferrod_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseKeepAliveResponse, WatchCreateRequest,
-    WatchRequest, watch_request::RequestUnion,
+    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
 };
 use prost::Message;
 
@@ -14,22 +13,20 @@ use crate::link::{Call, Event, Keep, Link};
 use crate::load::{CHECK_EVERY, Crowd, Running, closed_loop, finish};
 use crate::measure::{Measure, measure};
 use crate::meter::Meter;
-use crate::requests::{PREFIX, PREFIX_END, Puts};
+use crate::requests::Puts;
 use crate::target::Target;
+use crate::watchers::{count_events, watch_link, watcher_of_all};
 
 const WATCHERS: u32 = 1_000;
 const WATCH_STREAMS: u32 = 20;
-const WATCH_PAUSE: Duration = Duration::from_millis(1);
 const LEASES: i64 = 1_000;
 const KEEP_ALIVE_STREAMS: i64 = 100;
-/// Number of the field `events` in a watch response, as it is encoded: length-delimited.
-const EVENTS_TAG: u64 = (11 << 3) | 2;
 
 pub(super) async fn watch(target: &Target) -> Result<Vec<Measure>> {
     let meter = Meter::new();
     let mut watching = Running::new();
     for _ in 0..WATCH_STREAMS {
-        let link = watch_link(target.port(), WATCHERS / WATCH_STREAMS).await?;
+        let link = watch_link(target.port(), watcher_of_all(), WATCHERS / WATCH_STREAMS).await?;
         watching.spawn_local(count_events(link, meter.clone()));
     }
     let writes = Meter::new();
@@ -71,65 +68,6 @@ async fn delivered(writes: &Meter, events: &Meter) -> Result<()> {
         events.total()
     );
     Ok(())
-}
-
-/// Opens a stream with `watchers` watchers and waits until all are created.
-pub(super) async fn watch_link(port: u16, watchers: u32) -> Result<Link> {
-    let mut link = Link::connect(port).await?;
-    let create = WatchRequest {
-        request_union: Some(RequestUnion::CreateRequest(WatchCreateRequest {
-            key: PREFIX.into(),
-            range_end: PREFIX_END.into(),
-            ..Default::default()
-        })),
-    };
-    let call = Call {
-        path: "/etcdserverpb.Watch/Watch",
-        tag: 0,
-        unary: false,
-        keep: Keep::Count(created_or_events),
-    };
-    let stream = link.start(call, &create);
-    for _ in 1..watchers {
-        link.send(stream, &create);
-    }
-    let (mut events, mut created) = (Vec::new(), 0);
-    while created < u64::from(watchers) {
-        link.turn(&mut events).await?;
-        ensure!(events.is_empty(), "the watch stream was refused");
-        created += link.take_counted();
-    }
-    Ok(link)
-}
-
-async fn count_events(mut link: Link, meter: Meter) -> Result<()> {
-    let mut events = Vec::new();
-    loop {
-        // Events gather meanwhile, so that the generator does not wake for each.
-        tokio::time::sleep(WATCH_PAUSE).await;
-        link.turn(&mut events).await?;
-        ensure!(events.is_empty(), "the watch stream ended");
-        meter.count(link.take_counted(), 0);
-    }
-}
-
-/// Counts a message without events as one: while watchers are created there are no others.
-fn created_or_events(body: &[u8]) -> u64 {
-    events_in(body).unwrap_or(0).max(1)
-}
-
-/// Counts the events of an encoded response without decoding them.
-fn events_in(mut body: &[u8]) -> Option<u64> {
-    let mut count = 0;
-    while !body.is_empty() {
-        let tag = prost::encoding::decode_varint(&mut body).ok()?;
-        let value = prost::encoding::decode_varint(&mut body).ok()?;
-        if tag & 7 == 2 {
-            body = body.get(usize::try_from(value).ok()?..)?;
-        }
-        count += u64::from(tag == EVENTS_TAG);
-    }
-    Some(count)
 }
 
 pub(super) async fn keep_alive(target: &Target) -> Result<Vec<Measure>> {

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use super::KEYS;
 use crate::link::{Call, Event, Keep, Link};
 use crate::load::{Requests, finish, open_loop};
-use crate::measure::{Measure, measure};
+use crate::measure::{Measure, incidents, measure};
 use crate::meter::Meter;
 use crate::requests::Puts;
 use crate::target::Target;
@@ -146,7 +146,7 @@ pub(crate) async fn moved(target: &mut Target) -> Result<Vec<Measure>> {
     let latencies = meter.latencies();
     ensure!(!latencies.is_empty(), "no put was answered");
     Ok(vec![
-        measure("requests lost", "1", meter.refused() as f64),
+        incidents("requests lost", meter.refused()),
         measure("longest stall", "ms", latencies.max() as f64 / 1e6),
         measure("p99", "ms", latencies.value_at_quantile(0.99) as f64 / 1e6),
         measure("moves", "1", f64::from(target.size.repeats)),

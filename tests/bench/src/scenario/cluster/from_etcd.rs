@@ -11,7 +11,7 @@ use ferrod_harness::{Client, Cluster, PATIENCE, Program};
 use super::KEYS;
 use crate::load::Running;
 use crate::measure::{Measure, measure};
-use crate::requests::key;
+use crate::requests::{Content, key};
 use crate::target::{QUOTA, Target};
 
 /// Together they put 1,000 times a second.
@@ -100,7 +100,9 @@ async fn begin_with_etcd(target: &mut Target, keys: u64, value_len: usize) -> Re
     }
     target.cluster =
         Cluster::start(Program::etcd()?.flag(QUOTA), &folder, target.size.members).await?;
-    target.fill(target.size.keys(keys), value_len).await?;
+    target
+        .fill(target.size.keys(keys), Content::Random(value_len))
+        .await?;
     target.cluster.wait_in_step().await
 }
 

@@ -14,14 +14,14 @@ use ferrod_proto::etcdserverpb::{
 use crate::load::{Crowd, closed_loop, finish};
 use crate::measure::{Measure, measure};
 use crate::meter::Meter;
-use crate::requests::{Fill, PREFIX, PREFIX_END, Puts};
+use crate::requests::{Content, Fill, PREFIX, PREFIX_END, Puts};
 use crate::target::Target;
 
-/// Keys of 1 KiB values: 1 GB at full scale.
-const KEYS: u64 = 1_000_000;
+/// Pods: 1 GB at full scale.
+const KEYS: u64 = 120_000;
 /// Puts in a transaction: so few that the entries are more than etcd keeps for a slow member
 /// (100,000), and the state must be sent.
-const BATCH: u64 = 8;
+const BATCH: u64 = 1;
 /// How long the way back may take.
 const LIMIT: Duration = Duration::from_secs(600);
 /// How long it may take until a copy leaves.
@@ -191,13 +191,8 @@ async fn fill(target: &Target, keys: u64) -> Result<()> {
     let connections = crowd.connections as u64;
     let running = closed_loop(&target.ports(), crowd, &meter, |connection| {
         let connection = connection as u64;
-        Fill {
-            next: keys * connection / connections,
-            end: keys * (connection + 1) / connections,
-            rng: fastrand::Rng::with_seed(connection),
-            value_len: 1 << 10,
-            batch_max: BATCH,
-        }
+        let share = keys * connection / connections..keys * (connection + 1) / connections;
+        Fill::new(share, Content::Pods, BATCH)
     })
     .await?;
     finish(running).await?;

@@ -3,7 +3,7 @@
 use anyhow::Result;
 
 use super::Both;
-use crate::measure::{Measure, measure};
+use crate::measure::{Measure, incidents, measure};
 use crate::slow_sync;
 use crate::target::Target;
 
@@ -45,6 +45,6 @@ pub(crate) async fn slow_disk(target: &mut Target) -> Result<Vec<Measure>> {
             hurt.gets.latency(0.99) / healthy.gets.latency(0.99),
         ),
         // Every change of leader begins a term.
-        measure("leader changes", "1", (after - before) as f64),
+        incidents("leader changes", after - before),
     ])
 }
