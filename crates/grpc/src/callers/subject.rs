@@ -1,5 +1,7 @@
 //! Finds the prefix of a request in its encoded form, which is cheaper than to keep a decoded key.
 
+use std::ops::RangeInclusive;
+
 use ferrod_metrics::Rpc;
 use prost::encoding::{WireType, decode_key, decode_varint};
 
@@ -21,14 +23,17 @@ impl Subject<'_> {
         let (request, writes) = match rpc {
             Rpc::Range | Rpc::RangeStream => (Some(message), false),
             Rpc::Put | Rpc::DeleteRange => (Some(message), true),
-            // The first operation of either branch. Its field 1 is a range, and 4 a transaction.
-            Rpc::Txn => match first(message, 2..=3).and_then(|(_, op)| first(op, 1..=3)) {
-                Some((kind, request)) => (Some(request), kind != 1),
-                None => (None, false),
-            },
+            Rpc::Txn => {
+                // The operations of both branches. Their field 1 is a range, and 4 a transaction.
+                let mut ops = fields(message, 2..=3)
+                    .filter_map(|(_, op)| fields(op, 1..=3).next())
+                    .peekable();
+                let first = ops.peek().map(|(_, request)| *request);
+                (first, ops.any(|(kind, _)| kind != 1))
+            }
             _ => (None, false),
         };
-        let key = request.and_then(|request| first(request, 1..=1));
+        let key = request.and_then(|request| fields(request, 1..=1).next());
         let key = key.map_or(&[][..], |(_, key)| &key[..key.len().min(PREFIX_BYTES_MAX)]);
         let slashes = (0..key.len()).filter(|at| key[*at] == b'/');
         let len = slashes.take(SLASHES_MAX).last().map_or(0, |at| at + 1);
@@ -39,22 +44,23 @@ impl Subject<'_> {
     }
 }
 
-/// The first field of bytes with one of these numbers.
-fn first(mut message: &[u8], numbers: std::ops::RangeInclusive<u32>) -> Option<(u32, &[u8])> {
-    for _ in 0..FIELDS_MAX {
+/// The fields of bytes with one of these numbers, up to the first invalid field.
+fn fields(mut message: &[u8], numbers: RangeInclusive<u32>) -> impl Iterator<Item = (u32, &[u8])> {
+    let all = std::iter::from_fn(move || {
         // Checked first, because an error of prost allocates.
         message.first()?;
         let (number, kind) = decode_key(&mut message).ok()?;
         let value = decode_varint(&mut message).ok()?;
-        if kind == WireType::LengthDelimited {
-            let (field, rest) = message.split_at_checked(value.try_into().ok()?)?;
-            if numbers.contains(&number) {
-                return Some((number, field));
+        Some(match kind {
+            WireType::LengthDelimited => {
+                Some((number, message.split_off(..value.try_into().ok()?)?))
             }
-            message = rest;
-        }
-    }
-    None
+            _ => None,
+        })
+    });
+    all.take(FIELDS_MAX)
+        .flatten()
+        .filter(move |(number, _)| numbers.contains(number))
 }
 
 #[cfg(test)]
@@ -64,6 +70,19 @@ mod tests {
     use prost::Message as _;
 
     use super::*;
+
+    #[test]
+    fn a_transaction_may_read_before_it_writes() {
+        let ops = [
+            Request::RequestRange(Default::default()),
+            Request::RequestPut(Default::default()),
+        ];
+        let mut txn = TxnRequest::default();
+        for (op, writes) in ops.into_iter().zip([false, true]) {
+            txn.success.push(RequestOp { request: Some(op) });
+            assert_eq!(Subject::of(Rpc::Txn, &txn.encode_to_vec()).writes, writes);
+        }
+    }
 
     #[test]
     fn the_prefix_is_that_of_the_first_operation() {
