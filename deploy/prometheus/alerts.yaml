@@ -86,6 +86,23 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} needs {{ $value }} seconds to reach member {{ $labels.To }}"
           description: The network between the members is too slow.
+      - alert: FerrodOverloaded
+        expr: sum without (reason) (rate(ferrod_refused_total{reason=~"deadline|queue_full|backlog"}[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses {{ $value | humanize }} requests per second"
+          description: It gets more than it can serve. Its log and "ferroctl usage --callers" say who is refused. See docs/limits.md.
+      - alert: FerrodLongQueue
+        # The last rate is the mean length of the queue.
+        expr: >-
+          rate(ferrod_queue_wait_seconds_sum[5m]) / rate(ferrod_queue_wait_seconds_count[5m]) > 0.5
+          and rate(ferrod_queue_wait_seconds_sum[5m]) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A queued {{ $labels.kind }} waits {{ $value | humanize }} seconds at {{ $labels.instance }}
+          description: Requests are refused at half of their timeout. "ferroctl top" shows who waits. See docs/limits.md.
       - alert: FerrodFailedProposals
         expr: rate(etcd_server_proposals_failed_total[15m]) * 900 > 5
         for: 15m

@@ -270,3 +270,21 @@ tests:
             exp_annotations:
               summary: A certificate of m1 expires within a week
               description: Replace the file. A restart is not necessary.
+
+  # m1 is flooded with writes. m2 has had one burst, and a few slow lists among its quick ones.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_refused_total{job="ferrod", instance="m1", reason="deadline"}', values: 0+60x30}
+      - {series: 'ferrod_queue_wait_seconds_sum{job="ferrod", instance="m1", kind="write"}', values: 0+1200x30}
+      - {series: 'ferrod_queue_wait_seconds_count{job="ferrod", instance="m1", kind="write"}', values: 0+600x30}
+      - {series: 'ferrod_refused_total{job="ferrod", instance="m2", reason="queue_full"}', values: 0x23 500x7}
+      - {series: 'ferrod_queue_wait_seconds_sum{job="ferrod", instance="m2", kind="list"}', values: 0+6x30}
+      - {series: 'ferrod_queue_wait_seconds_count{job="ferrod", instance="m2", kind="list"}', values: 0+3x30}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 25m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodOverloaded", alertstate="firing", instance="m1", job="ferrod", severity="warning"}
+            value: 1
+          - labels: ALERTS{alertname="FerrodLongQueue", alertstate="firing", instance="m1", job="ferrod", kind="write", severity="warning"}
+            value: 1

@@ -121,7 +121,7 @@ test('differences keep what is equal', () => {
 });
 
 /** A cluster of three members with these durations in microseconds. */
-function cluster({ leader = 'a', sync = {}, replicate = {}, silent = [], outages = {} } = {}) {
+function cluster({ leader = 'a', sync = {}, replicate = {}, silent = [], outages = {}, queued = {}, refused = {} } = {}) {
   const bounds = [100, 1000, 10_000, 100_000, 1_000_000];
   const slot = (micros) => [[50, micros, bounds.findIndex((bound) => micros < bound), 100]];
   const report = (id) => ({
@@ -132,6 +132,8 @@ function cluster({ leader = 'a', sync = {}, replicate = {}, silent = [], outages
     applied: 10,
     latencies: {
       sync: slot(sync[id] ?? 500),
+      ...(queued[id] && { queued: slot(queued[id]) }),
+      ...(refused[id] && { refused: slot(refused[id]) }),
       ...(id === leader && { commit: slot(900), 'replicate b': slot(replicate.b ?? 900), 'replicate c': slot(replicate.c ?? 900) }),
     },
   });
@@ -150,6 +152,9 @@ test('the verdict names what is slow', () => {
   assert.match(judged({ sync: { a: 90_000 } }), /^problem: The disk is slow on a /);
   assert.match(judged({ sync: { b: 90_000 } }), /^warning: The disk is slow on b /);
   assert.match(judged({ replicate: { c: 90_000 } }), /^warning: The link from the leader to c /);
+  assert.match(judged({ queued: { b: 900 } }), /^good/);
+  assert.match(judged({ queued: { b: 900_000 } }), /^warning: Requests wait for their turns at b /);
+  assert.match(judged({ refused: { a: 900, c: 900 } }), /^problem: a, c refused 200\srequests /);
   assert.match(judged({ silent: ['c'] }), /^warning: .*c cannot be reached/);
   assert.match(judged({ leader: null }), /^problem: There is no leader/);
   const outages = { a: { rank: 3, reason: 'a full disk' }, b: { rank: 2, reason: 'an alarm' }, c: { rank: 2, reason: 'an alarm' } };

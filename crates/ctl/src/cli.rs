@@ -253,7 +253,7 @@ pub(crate) struct Top {
 
 #[derive(Debug, Args)]
 pub(crate) struct Usage {
-    /// Show requests, bytes and time by caller and prefix, since each member has started
+    /// Show requests, bytes, time, waits and refusals by caller and prefix, since each member has started
     #[arg(long)]
     pub(crate) callers: bool,
     /// With --callers, use the endpoints of all members of the cluster

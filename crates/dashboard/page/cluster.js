@@ -173,6 +173,8 @@ export class Cluster {
 // The series. Only leaders measure how long entries take to a commit and to the other members, so these are taken from all.
 export const sync = (member) => ({ member, name: 'sync' });
 export const apply = (member) => ({ member, name: 'apply' });
+export const queued = (member) => ({ member, name: 'queued' });
+export const refused = (member) => ({ member, name: 'refused' });
 export const replicate = (member) => ({ name: `replicate ${member}` });
 /** A member that is alone commits by syncing its log. */
 export const commit = ({ members }) => (members.length === 1 ? sync(members[0].id) : { name: 'commit' });

@@ -1,10 +1,12 @@
 // Says in a sentence what fails or is slow, and what to do about it.
 
-import { apply, commit, replicate, sync } from './cluster.js';
-import { count, duration } from './units.js';
+import { apply, commit, queued, refused, replicate, sync } from './cluster.js';
+import { count, counted, duration } from './units.js';
 
 /** The sentence is about so many seconds. */
 const SECONDS = 600;
+/** Refusals come before their possible causes, so they must not hide those for long. */
+const REFUSAL_SECONDS = 60;
 
 // Limits for the 99th percentile, in microseconds. A disk that needs longer for a sync, and a link that needs longer for a round trip, are
 // what clients notice first.
@@ -12,8 +14,11 @@ const SLOW_SYNC = 20_000;
 const SLOW_LINK = 50_000;
 const SLOW_APPLY = 20_000;
 const SLOW_COMMIT = 50_000;
+const SLOW_TURN = 500_000;
 /** Committed entries that wait. */
 const LONG_QUEUE = 1000;
+
+const WHO_WAITS = 'The Usage tab of that member, and ferroctl top, show whose they are.';
 
 const problem = (text, advice) => ({ level: 'problem', text, advice });
 const warning = (text, advice) => ({ level: 'warning', text, advice });
@@ -30,6 +35,12 @@ export function verdict(cluster) {
       `There is no leader, so nothing can be written.${away}`,
       'A majority of the members must run and reach each other. Start the missing ones, and check the network between them.',
     );
+  }
+  const refusals = ({ id }) => cluster.latency(refused(id), REFUSAL_SECONDS).total;
+  const refusing = members.filter(refusals);
+  if (refusing.length) {
+    const total = refusing.reduce((sum, member) => sum + refusals(member), 0);
+    return problem(`${names(refusing)} refused ${counted(total, 'request')} in the last minute, to protect other clients.${away}`, WHO_WAITS);
   }
   const writes = cluster.latency(commit(cluster), SECONDS);
   const slowDisks = members.filter(({ id }) => cluster.latency(sync(id), SECONDS).p99 > SLOW_SYNC);
@@ -57,6 +68,11 @@ export function verdict(cluster) {
       `The leader is busy with applying entries${waiting > LONG_QUEUE ? `; ${count(waiting)} of them wait` : ''}.`,
       'Look for large transactions, and for reads of many keys in transactions that also write.',
     );
+  }
+  const crowded = members.filter(({ id }) => cluster.latency(queued(id), SECONDS).p99 > SLOW_TURN);
+  if (crowded.length) {
+    const times = crowded.map(({ id }) => `${cluster.name(id)} (${duration(cluster.latency(queued(id), SECONDS).p99)})`);
+    return warning(`Requests wait for their turns at ${times.join(', ')}.${away}`, WHO_WAITS);
   }
   if (writes.p99 > SLOW_COMMIT) {
     return warning(

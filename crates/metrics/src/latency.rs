@@ -35,6 +35,10 @@ pub struct LatencyHistory {
     pub sync: Arc<LatencySeries>,
     /// Each batch of entries that is applied.
     pub apply: Arc<LatencySeries>,
+    /// The waits of requests in the fair queues.
+    pub queued: Arc<LatencySeries>,
+    /// The durations of the calls that were refused to protect other clients.
+    pub refused: Arc<LatencySeries>,
     /// From when a leader appends an entry until another member has it on disk, by the id of that
     /// member.
     replicate: Mutex<BTreeMap<u64, Arc<LatencySeries>>>,
@@ -92,8 +96,8 @@ impl LatencyHistory {
     }
 
     /// The slots after the one with this number, by the name of the series: `commit`, `sync`,
-    /// `apply`, and `replicate ID` for other members. Slots without observations are left out. The
-    /// last one may still be running.
+    /// `apply`, `queued`, `refused`, and `replicate ID` for other members. Slots without observations
+    /// are left out. The last one may still be running.
     #[must_use]
     pub fn slots_after(&self, number: u64) -> BTreeMap<String, Vec<LatencySlot>> {
         let running = self.running.load(Ordering::Relaxed);
@@ -109,6 +113,8 @@ impl LatencyHistory {
             ("commit", &self.commit),
             ("sync", &self.sync),
             ("apply", &self.apply),
+            ("queued", &self.queued),
+            ("refused", &self.refused),
         ];
         let own = own.map(|(name, series)| (name.to_owned(), series.clone()));
         let replicate = lock(&self.replicate);

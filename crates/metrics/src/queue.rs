@@ -1,15 +1,17 @@
 //! Metrics of the fair queues, and of the requests that are refused before they are executed.
 
-use prometheus::{Histogram, IntCounter};
+use prometheus::{Histogram, IntCounter, IntGauge};
 
 use crate::buckets;
 use crate::registrar::Registrar;
 
-/// `ferrod_queue_wait_seconds` and `ferrod_refused_total`. All series exist from the start, so that
+/// `ferrod_queue_*` and `ferrod_refused_total`. All series exist from the start, so that
 /// the first refusal is an increase.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct QueueMetrics {
+    /// The requests that wait for their turns.
+    pub requests: IntGauge,
     /// The waits of the writes that did not get their turn at once.
     pub write_wait_seconds: Histogram,
     /// The same for lists.
@@ -36,6 +38,10 @@ impl QueueMetrics {
             &["reason"],
         );
         QueueMetrics {
+            requests: r.gauge(
+                "ferrod_queue_requests",
+                "Writes and lists that wait in the fair queues.",
+            ),
             write_wait_seconds: waits.with_label_values(&["write"]),
             list_wait_seconds: waits.with_label_values(&["list"]),
             refused_at_deadline: refused.with_label_values(&["deadline"]),

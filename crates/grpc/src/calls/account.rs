@@ -33,6 +33,9 @@ impl Call {
         let (name, address) = self.caller();
         self.worker.callers.count(name, address, prefix, &cost);
         self.worker.services.refusals.count(name, address, prefix);
+        let engine = &self.worker.engine;
+        let took = engine.clock.now().saturating_sub(self.began);
+        engine.metrics.latency.refused.observe(took);
     }
 
     /// The account for the messages of a stream.

@@ -77,6 +77,7 @@ impl<'c> TurnRequest<'c> {
     }
 
     pub(crate) fn time_wait(&'c self, histogram: &'c Histogram) -> WaitTimer<'c> {
+        self.engine.metrics.queue.requests.inc();
         WaitTimer {
             request: self,
             histogram,
@@ -123,6 +124,8 @@ impl Drop for WaitTimer<'_> {
             ..Cost::default()
         };
         self.histogram.observe(cost.queued.as_secs_f64());
+        request.engine.metrics.latency.queued.observe(cost.queued);
+        request.engine.metrics.queue.requests.dec();
         let callers = request.callers;
         callers.count(request.name, request.address, request.prefix, &cost);
     }
