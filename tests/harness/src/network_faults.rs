@@ -33,6 +33,8 @@ const SLOW_PIECES_MAX: usize = 4;
 const PACKET_BYTES: u32 = 1400;
 /// Received bytes that wait to be read: without a bound the system lets them grow to megabytes.
 const UNREAD_BYTES: usize = 128 << 10;
+/// A link with a limited rate makes up for this much lost time, because each sleep ends late.
+const CATCH_UP: Duration = Duration::from_millis(10);
 /// How often a blocked connection looks whether it still is.
 const BLOCKED_PAUSE: Duration = Duration::from_millis(10);
 
@@ -303,10 +305,9 @@ async fn pass(
     let read = async move {
         let mut due = now();
         loop {
-            while shared.faults(from, to).bytes_per_second.is_some()
-                && pieces.capacity() < PIECES_MAX - SLOW_PIECES_MAX
-            {
-                tokio::time::sleep(BLOCKED_PAUSE).await;
+            if shared.faults(from, to).bytes_per_second.is_some() {
+                // This only waits until few pieces are left.
+                drop(pieces.reserve_many(PIECES_MAX - SLOW_PIECES_MAX).await);
             }
             let mut piece = vec![0; PIECE_BYTES];
             let Ok(len @ 1..) = incoming.read(&mut piece).await else {
@@ -321,7 +322,7 @@ async fn pass(
         }
     };
     let write = async {
-        let mut total = 0;
+        let (mut total, mut free_at) = (0, now());
         while let Some((due, piece)) = queue.recv().await {
             if due > now() {
                 tokio::time::sleep_until(due.into()).await;
@@ -340,7 +341,10 @@ async fn pass(
             }
             if let Some(rate) = shared.faults(from, to).bytes_per_second {
                 let pause = Duration::from_secs(1) * len as u32 / rate.max(1) as u32;
-                tokio::time::sleep(pause).await;
+                free_at = free_at.max(now() - CATCH_UP) + pause;
+                if free_at > now() {
+                    tokio::time::sleep_until(free_at.into()).await;
+                }
             }
         }
     };
