@@ -69,7 +69,7 @@ pub struct Options {
     /// Values that do not shrink, like those of an apiserver that encrypts them
     #[arg(long)]
     encrypted: bool,
-    /// Factor on the data of `list`, `save`, `busy`, `space`, `file`, `cold`, `join` and `large`
+    /// Factor on the stored data, except in the scores, `idle`, `compaction` and `ceilings`
     #[arg(long, default_value_t = 1.0)]
     scale: f64,
     /// Folder for a chart of each run, with the latencies over time

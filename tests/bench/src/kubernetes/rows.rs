@@ -102,7 +102,9 @@ impl Subject<'_> {
     }
 
     pub(super) async fn cpu(&self) -> Result<Vec<Measure>> {
-        let (store, apiservers) = self.prepare(3, self.steady(2_000)).await?;
+        let traffic = self.steady(2_000);
+        let pods = self.scaled(traffic.pods);
+        let (store, apiservers) = self.prepare(3, Traffic { pods, ..traffic }).await?;
         let before = device_written_bytes(&self.side.folder());
         let outcome = self.run("cpu", apiservers).await?.whole()?;
         let (writes, sent, reads) = (&outcome.writes, &outcome.round_trips, &outcome.reads);

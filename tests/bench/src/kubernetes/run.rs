@@ -91,9 +91,10 @@ impl Apiservers {
         traffic: Traffic,
         revisions: Vec<Vec<i64>>,
     ) -> Result<Self> {
-        let mut addresses = store.addresses.iter().cycle().cloned();
         let (mut links, mut background) = (Vec::new(), JoinSet::new());
         for apiserver in 0..APISERVERS {
+            // Each resource is spread over the members.
+            let mut addresses = store.addresses.iter().cycle().skip(apiserver).cloned();
             for (resource, address) in Resource::ALL.into_iter().zip(&mut addresses) {
                 links.push((resource, apiserver, connect(address).await?));
             }
