@@ -57,7 +57,7 @@ impl Call {
             name,
             address,
             prefix: Subject::of(self.rpc, message).prefix,
-            bytes: CALL_BYTES + (self.options.header_bytes + message.len()) as u64,
+            bytes: CALL_BYTES + u64::from(self.options.held_bytes) + message.len() as u64,
             deadline: self.options.timeout.map(|timeout| self.began + timeout),
         }
     }

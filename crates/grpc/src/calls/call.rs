@@ -25,8 +25,8 @@ pub(super) struct CallHeaders<'h> {
     encoding: Option<&'h HeaderValue>,
     has_leader: Option<&'h HeaderValue>,
     timeout: Option<&'h HeaderValue>,
-    /// The size of all headers.
-    bytes: usize,
+    /// The size of all headers, and of what else the call keeps in memory.
+    pub(super) bytes: usize,
 }
 
 impl CallHeaders<'_> {
@@ -74,8 +74,8 @@ pub(crate) struct CallOptions {
     pub(crate) timeout: Option<Duration>,
     /// The compression of messages from the client.
     pub(crate) encoding: Encoding,
-    /// The size of all headers.
-    pub(crate) header_bytes: usize,
+    /// The memory of the headers, and of the HTTP request for which the call is made, if any.
+    pub(crate) held_bytes: u32,
 }
 
 impl CallOptions {
@@ -95,7 +95,7 @@ impl CallOptions {
         })?;
         Ok(CallOptions {
             encoding,
-            header_bytes: headers.bytes,
+            held_bytes: headers.bytes.try_into().unwrap_or(u32::MAX),
             has_leader: headers.has_leader.is_some_and(|value| value == "true"),
             timeout: headers.timeout.map(timeout).transpose()?,
         })

@@ -76,7 +76,11 @@ pub(crate) fn answer_with(
         None if path == WRITE_FULL_PATH => (Rpc::Snapshot, CallKind::WriteFull),
         None => return Either::Left(ready(reply::error(&unknown(path)))),
     };
-    let answered = call(worker, limits, rpc, common_name, headers, body, kind);
+    let origin = CallOrigin {
+        kind,
+        held_bytes: 0,
+    };
+    let answered = call(worker, limits, rpc, common_name, headers, body, origin);
     Either::Right(answered)
 }
 
@@ -107,6 +111,14 @@ pub(super) enum CallKind {
     WriteFull,
 }
 
+/// What the maker of a call knows about it, beyond its request.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct CallOrigin {
+    pub(super) kind: CallKind,
+    /// The memory of the HTTP request for which the call is made. It counts like headers.
+    pub(super) held_bytes: usize,
+}
+
 /// Answers a call from the network or from this process.
 pub(super) fn call(
     worker: Arc<Worker>,
@@ -115,13 +127,14 @@ pub(super) fn call(
     common_name: Option<&Arc<str>>,
     headers: &HeaderMap,
     mut body: RequestBody,
-    kind: CallKind,
+    CallOrigin { kind, held_bytes }: CallOrigin,
 ) -> impl Future<Output = Response<ReplyBody>> + Send + use<> {
     let is_tentative = kind == CallKind::Tentative;
     let record = CallRecord::begin(&worker, &limits, rpc, headers, is_tentative);
     let engine = worker.engine.clone();
     let began = engine.clock.now();
-    let headers = CallHeaders::new(headers);
+    let mut headers = CallHeaders::new(headers);
+    headers.bytes += held_bytes;
     let credentials = CallCredentials::new(&headers, common_name);
     let mut call = match Call::admit(worker, limits, rpc, credentials, &headers, began) {
         Ok(call) => call,
@@ -380,7 +393,10 @@ impl Call {
         Messages::new(body, self.options.encoding, bytes_max)
             .counted_by(method.clone())
             .inflated_in(&self.limits)
-            .limited_by(self.limits.unfinished.request(), self.options.header_bytes)
+            .limited_by(
+                self.limits.unfinished.request(),
+                self.options.held_bytes as usize,
+            )
     }
 }
 

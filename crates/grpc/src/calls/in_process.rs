@@ -18,7 +18,7 @@ use prost::Message;
 use tokio::sync::OnceCell;
 use tonic::Status;
 
-use super::dispatch::{self, Call, CallKind};
+use super::dispatch::{self, Call, CallKind, CallOrigin};
 use super::reply::ReplyBody;
 use super::request_body::{FramedMessages, RequestBody};
 use crate::limits::connection::{ConnectionLimits, HeldPermits};
@@ -34,6 +34,7 @@ pub struct InProcessClient {
     limits: Arc<ConnectionLimits>,
     common_name: Option<Arc<str>>,
     kind: CallKind,
+    held_bytes: usize,
     listing: Weak<OnceCell<HeldPermits>>,
 }
 
@@ -45,6 +46,7 @@ impl InProcessClient {
             worker,
             limits,
             common_name: None,
+            held_bytes: 0,
             kind: CallKind::Plain,
             listing: Weak::new(),
         }
@@ -56,6 +58,7 @@ impl InProcessClient {
             worker: call.worker.clone(),
             limits: call.limits.clone(),
             common_name: call.credentials.common_name().cloned(),
+            held_bytes: 0,
             kind: CallKind::Plain,
             listing: Weak::new(),
         }
@@ -68,6 +71,13 @@ impl InProcessClient {
             kind: CallKind::Tentative,
             ..self.clone()
         }
+    }
+
+    /// For the calls of an HTTP request that keeps so many bytes in memory until they end. These count
+    /// while a call is queued.
+    #[must_use]
+    pub fn holding(self, held_bytes: usize) -> InProcessClient {
+        InProcessClient { held_bytes, ..self }
     }
 
     /// See [`CallKind::Cleanup`].
@@ -196,7 +206,10 @@ impl InProcessClient {
             common_name,
             headers,
             body,
-            self.kind,
+            CallOrigin {
+                kind: self.kind,
+                held_bytes: self.held_bytes,
+            },
         ))
     }
 }

@@ -49,6 +49,9 @@ pub(super) async fn v2(
     };
     match body::read(&client, request, bytes_max).await {
         Ok(request) => {
+            // The form is also kept decoded.
+            let form = request.body().len() + request.uri().query().map_or(0, str::len);
+            let client = client.holding(2 * form);
             let calls = KeyCalls::new(client, state, request.headers()).await;
             let response = ferrod_keys::v2::answer(&calls, statistics, request).await;
             match is_for_members {
@@ -69,6 +72,7 @@ pub(super) async fn kv(
     let bytes_max = client.engine().limits.message_bytes_max();
     match body::read(&client, request, bytes_max).await {
         Ok(request) => {
+            let client = client.holding(request.body().len());
             let calls = KeyCalls::new(client, state, request.headers()).await;
             let response = ferrod_keys::kv::answer(&calls, request).await;
             response.map(reply_body)

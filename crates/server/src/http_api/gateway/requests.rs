@@ -60,6 +60,8 @@ fn encode(method: &'static ServiceMethod, json: &[u8]) -> Result<Bytes, Status> 
         .map_err(|error| Status::invalid_argument(error.to_string()))?;
     let prefix = ferrod_framing::prefix(framed.len() - PREFIX_BYTES, MESSAGE_BYTES_MAX)?;
     framed[..PREFIX_BYTES].copy_from_slice(&prefix);
+    // A queued request counts with its length, and the text may have been mostly white space.
+    framed.shrink_to(2 * framed.len());
     Ok(framed.into())
 }
 
