@@ -20,7 +20,8 @@ use tokio::sync::oneshot;
 use super::withdrawal::Withdrawal;
 use super::{Engine, hazards};
 
-/// Limit of committed entries that wait to be applied. Above it, proposals are refused.
+/// Limit of committed entries that wait to be applied. Above it, proposals are refused. It counts for
+/// each member, because each may fill its window with small writes before its fair queue takes effect.
 const BACKLOG_MAX: u64 = 5000;
 /// Pause before a request is proposed again, because there was no leader.
 pub(super) const NO_LEADER_PAUSE: Duration = Duration::from_millis(50);
@@ -250,7 +251,8 @@ impl Engine {
             Request::LeaseRevoke(_) if self.limits.revokes_first => 2 * BACKLOG_MAX,
             _ => BACKLOG_MAX,
         };
-        if state.committed.0 > state.applied.0 + max {
+        let backlog = state.committed.0.saturating_sub(state.applied.0);
+        if backlog > max && backlog > max * self.cluster.load().members.present.len() as u64 {
             self.metrics.queue.refused_by_backlog.inc();
             return Err(ApiError::TooManyRequests.into());
         }
