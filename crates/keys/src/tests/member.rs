@@ -21,6 +21,7 @@ use ferrod_proto::etcdserverpb::{
 use ferrod_proto::mvccpb::event::EventType;
 use ferrod_proto::mvccpb::{Event, KeyValue};
 use ferrod_proto::{ApiError, Code};
+use ferrod_store::quota::{TxnKind, txn_kind};
 use ferrod_store::{Answer, Store, validate};
 use futures_util::Stream;
 use prost::Message;
@@ -38,6 +39,8 @@ pub(super) struct TestMember {
     pub(super) yields: bool,
     /// Without a leader, calls that need it wait for one.
     pub(super) has_leader: bool,
+    /// The method whose writes get `too many requests`.
+    pub(super) overloaded: Option<&'static str>,
     is_tentative: bool,
 }
 
@@ -121,6 +124,7 @@ impl TestMember {
             allowed: None,
             yields: false,
             has_leader: true,
+            overloaded: None,
             is_tentative: false,
         }
     }
@@ -165,6 +169,13 @@ impl TestMember {
     /// Number of refusals that the audit log would tell since the last time.
     pub(super) fn take_refusals(&self) -> usize {
         std::mem::take(&mut self.state.lock().unwrap().refusals)
+    }
+
+    fn take_turn(&self, method: &str) -> Result<(), CallError> {
+        match self.overloaded == Some(method) {
+            true => Err(ApiError::TooManyRequests.into()),
+            false => Ok(()),
+        }
     }
 
     fn check(&self, key: &[u8], range_end: &[u8]) -> Result<(), CallError> {
@@ -221,6 +232,9 @@ impl V3Calls for TestMember {
         Yield(self.yields).await;
         self.check_ops(&request)?;
         validate::txn(&request, 128)?;
+        if txn_kind(&request) == TxnKind::Write {
+            self.take_turn("txn")?;
+        }
         match self.apply(Request::Txn(request))? {
             Answer::Txn(response) => Ok(response),
             other => panic!("{other:?}"),
@@ -266,6 +280,7 @@ impl V3Calls for TestMember {
     }
 
     async fn revoke(&self, lease: i64) -> Result<(), CallError> {
+        self.take_turn("revoke")?;
         let request = LeaseRevokeRequest { id: lease };
         self.apply(Request::LeaseRevoke(request)).map(drop)
     }

@@ -78,6 +78,7 @@ impl Session {
             ["lose-leader"] => self.member.has_leader = false,
             ["compact", revision] => self.member.compact(revision.parse().unwrap()),
             ["allow", prefix] => self.member.allowed = Some(prefix.to_owned().leak()),
+            ["overload", method] => self.member.overloaded = Some(method.to_owned().leak()),
             ["events"] => return self.events(),
             _ => return self.request(line),
         }

@@ -22,6 +22,7 @@ mod space;
 mod undo;
 mod verdicts;
 mod waiting;
+mod write_queue;
 
 const FERROD: &str = env!("CARGO_BIN_EXE_ferrod-under-test");
 const FERROCTL: &str = env!("CARGO_BIN_EXE_ferroctl-under-test");
