@@ -40,6 +40,9 @@ mod real_disk;
 mod real_random;
 #[cfg(feature = "sim")]
 pub mod sim;
+#[cfg(feature = "background")]
+#[doc(hidden)]
+pub mod steps;
 
 pub use clock::Clock;
 pub use compat::*;

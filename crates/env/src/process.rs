@@ -5,6 +5,7 @@
 mod system;
 
 use std::io;
+use std::time::Duration;
 
 /// Lowers the priority of the calling thread, and of the threads that it will create. Does nothing
 /// on other systems than Linux, where this would concern the whole process.
@@ -16,6 +17,22 @@ use std::io;
 /// Those of the system.
 pub fn lower_priority(niceness: i32) -> io::Result<()> {
     system::lower_priority(niceness)
+}
+
+/// The system's number for the calling thread; 0 on other systems than Linux.
+#[doc(hidden)]
+#[must_use]
+pub fn thread_number() -> i32 {
+    thread_local!(static NUMBER: i32 = system::thread_number());
+    NUMBER.with(|number| *number)
+}
+
+/// The processor time of a thread of this process, in steps of 10 ms. `None` on other systems than
+/// Linux.
+#[doc(hidden)]
+#[must_use]
+pub fn thread_time(number: i32) -> Option<Duration> {
+    system::thread_time(number)
 }
 
 /// Disables transparent huge pages for this process, if the system has them and permits it.

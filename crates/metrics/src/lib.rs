@@ -48,6 +48,7 @@ mod requests;
 mod scrape;
 mod server;
 mod snapshot;
+mod steps;
 mod watch;
 
 pub use compat::*;
@@ -81,6 +82,7 @@ pub use watch::WatchSending;
 pub mod internal {
     pub use crate::outage::{Outage, OutageMetrics};
     pub use crate::queue::QueueMetrics;
+    pub use crate::steps::LongestStep;
 }
 
 /// Compiles the example in the README.

@@ -6,6 +6,7 @@ use prometheus::{Registry, TextEncoder};
 use crate::outage::OutageMetrics;
 use crate::queue::QueueMetrics;
 use crate::registrar::Registrar;
+use crate::steps::LongestStep;
 use crate::{
     AlwaysZero, ArchiveMetrics, AuditMetrics, BackupMetrics, DiskMetrics, GrpcMetrics,
     LatencyHistory, LeaseMetrics, MvccMetrics, NetworkMetrics, ProcessMetrics, ProxyMetrics,
@@ -55,6 +56,9 @@ pub struct Metrics {
     pub grpc: GrpcMetrics,
     /// The process, as reported by the operating system.
     pub process: ProcessMetrics,
+    /// The threads that serve clients.
+    #[doc(hidden)]
+    pub longest_step: LongestStep,
     /// The gRPC proxy.
     pub proxy: ProxyMetrics,
     /// Scrapes of the metrics page.
@@ -89,6 +93,7 @@ impl Metrics {
             watch_sending: WatchSending::new(&r),
             grpc: GrpcMetrics::new(&r, options.extensive),
             process: ProcessMetrics::new(&r),
+            longest_step: LongestStep::new(&r),
             proxy: ProxyMetrics::new(&r),
             scrape: ScrapeMetrics::new(&r),
             latency: LatencyHistory::default(),

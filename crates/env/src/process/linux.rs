@@ -6,6 +6,7 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::Path;
+use std::time::Duration;
 
 use rustix::mm::{MlockAllFlags, mlockall};
 use rustix::process::{Resource, getrlimit};
@@ -13,6 +14,18 @@ use rustix::process::{Resource, getrlimit};
 pub(super) fn lower_priority(niceness: i32) -> io::Result<()> {
     rustix::process::nice(niceness)?;
     Ok(())
+}
+
+pub(super) fn thread_number() -> i32 {
+    rustix::thread::gettid().as_raw_nonzero().get()
+}
+
+pub(super) fn thread_time(number: i32) -> Option<Duration> {
+    let stat = std::fs::read_to_string(format!("/proc/self/task/{number}/stat")).ok()?;
+    // The name in the second field may have spaces. Fields 14 and 15 count hundredths of a second.
+    let times = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
+    let ticks: Option<u64> = times.map(|ticks| ticks.parse::<u64>().ok()).sum();
+    Some(Duration::from_millis(10 * ticks?))
 }
 
 pub(super) fn disable_huge_pages() {
@@ -81,6 +94,14 @@ fn notify_ready_at(socket: &OsStr) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_time_of_a_thread_grows_while_it_computes() {
+        let time = || thread_time(thread_number()).unwrap();
+        let before = time();
+        assert!((0..1_000_000).any(|_| time() > before));
+        assert_eq!(thread_time(0), None);
+    }
 
     #[test]
     fn systemd_is_reached_by_a_path_and_by_an_abstract_name() {

@@ -2,9 +2,18 @@
 //! manager waits.
 
 use std::io;
+use std::time::Duration;
 
 pub(super) fn lower_priority(_niceness: i32) -> io::Result<()> {
     Ok(())
+}
+
+pub(super) fn thread_number() -> i32 {
+    0
+}
+
+pub(super) fn thread_time(_number: i32) -> Option<Duration> {
+    None
 }
 
 pub(super) fn disable_huge_pages() {}
