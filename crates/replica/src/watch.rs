@@ -1,6 +1,6 @@
 //! The watch streams of one runtime: their hub, and the wakers of streams with new messages.
 
-mod cold;
+mod background;
 mod events;
 mod store_history;
 
@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::task::Waker;
 
 use ferrod_mvcc::Views;
+use ferrod_watch::internal::Pace;
 use ferrod_watch::{
     CreateRequest, Hub, HubLimits, HubStats, KeyRange, Response, Revision, StreamId, WatchId,
 };
@@ -17,9 +18,11 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::{CompletionQueue, Completions};
-use cold::HeldEvents;
 pub(crate) use events::batch as event_batch;
 use store_history::StoreHistory;
+
+/// The work of one step of a hub, in bytes: about 8,000 responses, or 400 previous rows.
+const STEP: usize = 2 << 20;
 
 /// The watch streams of one runtime.
 ///
@@ -28,6 +31,8 @@ pub struct WatchStreams {
     state: Mutex<StreamState>,
     /// Signals that a watcher may have to catch up.
     behind: Notify,
+    /// Signals that the hub needs another step.
+    busy: Notify,
     views: Views,
     completions: Arc<CompletionQueue>,
     limits: HubLimits,
@@ -35,11 +40,11 @@ pub struct WatchStreams {
 
 struct StreamState {
     hub: Option<Hub>,
-    held: HeldEvents,
     wakers: HashMap<StreamId, Waker>,
     history: StoreHistory,
     /// Number of events that earlier hubs have processed.
     past_events: u64,
+    past_hubs: u64,
 }
 
 impl WatchStreams {
@@ -49,14 +54,16 @@ impl WatchStreams {
         let history = StoreHistory::new(views.reader());
         let state = Mutex::new(StreamState {
             hub: None,
-            held: HeldEvents::default(),
+
             wakers: HashMap::new(),
             history,
             past_events: 0,
+            past_hubs: 0,
         });
         WatchStreams {
             state,
             behind: Notify::new(),
+            busy: Notify::new(),
             views,
             completions,
             limits,
@@ -72,7 +79,12 @@ impl WatchStreams {
             self.completions.set_wants_events(true);
             let view = self.views.load();
             let compacted = Revision(view.compacted().max(0));
-            Hub::new(Revision(view.revision()), compacted, self.limits)
+            Hub::new(Revision(view.revision()), compacted, self.limits).with_pace(Pace {
+                step: STEP,
+                inbox_bytes_max: self.limits.ring_bytes_max.saturating_mul(4),
+                unsent_bytes_max: self.limits.ring_bytes_max.saturating_mul(2),
+                dispose: background::dispose,
+            })
         });
         hub.open()
     }
@@ -83,15 +95,7 @@ impl WatchStreams {
         state.wakers.remove(&stream);
         let Some(hub) = &mut state.hub else { return };
         hub.close(stream);
-        if !hub.has_streams() {
-            // This is done once here, instead of each time when one of many streams is closed.
-            let stats = hub.stats();
-            state.past_events += stats.events_total;
-            self.completions.set_wants_events(false);
-            state.hub = None;
-            state.held = HeldEvents::default();
-            state.history.idle();
-        }
+        self.wake(&mut state);
     }
 
     /// Ends the read transaction in which watchers have read the history, until they read again.
@@ -100,7 +104,7 @@ impl WatchStreams {
         self.state.lock().history.idle();
     }
 
-    /// Statistics, including all events since the start. This visits all watchers, so it is only
+    /// Statistics, including all events since the start. This visits all streams, so it is only
     /// for metrics.
     pub fn stats(&self) -> HubStats {
         let state = self.state.lock();
@@ -117,7 +121,6 @@ impl WatchStreams {
         let mut state = self.state.lock();
         let StreamState {
             hub: Some(hub),
-            held,
             history,
             ..
         } = &mut *state
@@ -126,24 +129,18 @@ impl WatchStreams {
         };
         if let Some(installed) = &published.installed {
             // A hub that was created after the snapshot was installed already knows its state.
-            if installed.revision >= held.last().unwrap_or(hub.revision()).0 {
-                *held = HeldEvents::default();
+            if installed.revision >= hub.newest().0 {
                 let compacted = Revision(installed.compacted.max(0));
                 hub.on_install(Revision(installed.revision), compacted);
             }
         }
         // Events that were published while the hub was created may arrive again.
-        let newest = held.last().unwrap_or(hub.revision());
+        let newest = hub.newest();
         let known = published
             .events
             .partition_point(|batch| batch.revision() <= newest);
-        let new = &published.events[known..];
-        if !held.is_empty() || (self.views.is_cold() && !hub.previous_rows(new).is_empty()) {
-            held.add(new, hub, 4 * self.limits.ring_bytes_max);
-            self.behind.notify_one();
-        } else {
-            hub.on_batches(new, history);
-        }
+        hub.set_cold(self.views.is_cold());
+        hub.on_batches(&published.events[known..], history);
         if let Some(compacted) = published.compacted.filter(|compacted| *compacted > 0) {
             hub.on_compaction(Revision(compacted));
         }
@@ -176,10 +173,18 @@ impl WatchStreams {
         stream: StreamId,
         refuse: impl Fn(&KeyRange) -> Option<Cow<'static, str>>,
     ) {
-        let mut state = self.state.lock();
-        let Some(hub) = &mut state.hub else { return };
-        hub.revoke(stream, refuse);
-        self.wake(&mut state);
+        self.with_hub(|hub, _| hub.revoke(stream, refuse));
+    }
+
+    /// One step of [`WatchStreams::revoke`]. Returns the id with which to continue.
+    #[doc(hidden)]
+    pub fn revoke_from(
+        &self,
+        stream: StreamId,
+        first: WatchId,
+        refuse: impl Fn(&KeyRange) -> Option<Cow<'static, str>>,
+    ) -> Option<WatchId> {
+        self.with_hub(|hub, _| hub.revoke_from(stream, first, refuse))?
     }
 
     /// Wakes all streams, so that they check the rights of their users again.
@@ -225,41 +230,73 @@ impl WatchStreams {
         Some(taken)
     }
 
-    /// Waits until a watcher may have to catch up.
+    /// Waits until [`WatchStreams::catch_up`] may have something to do.
     pub async fn behind(&self) {
         self.behind.notified().await;
     }
 
-    /// Lets unsynced watchers read a part of the history. Returns whether there is more to read.
+    /// Lets unsynced watchers read a part of the history, and continues with what was too much for
+    /// earlier calls. Returns whether there is more to do.
     pub fn catch_up(&self) -> bool {
-        let mut state = self.state.lock();
-        let StreamState {
-            hub: Some(hub),
-            held,
-            history,
-            ..
-        } = &mut *state
-        else {
-            return false;
-        };
-        held.deliver(Revision(i64::MAX), hub, history);
-        hub.catch_up(history);
-        let again = hub.is_behind();
-        self.wake(&mut state);
-        again
+        let more = self.with_hub(|hub, history| {
+            hub.step(history);
+            hub.catch_up(history);
+            if let Some(mut encoding) = hub.next_encoding() {
+                encoding.run(history);
+                hub.on_encoded(encoding);
+            }
+            has_work(hub)
+        });
+        more.unwrap_or(false)
+    }
+
+    /// Waits until [`WatchStreams::step`] may have something to do.
+    #[doc(hidden)]
+    pub async fn busy(&self) {
+        self.busy.notified().await;
+    }
+
+    /// The part of [`WatchStreams::catch_up`] that need not wait while the history is read.
+    #[doc(hidden)]
+    pub fn step(&self) {
+        self.with_hub(|hub, history| hub.step(history));
+    }
+
+    /// Also wakes whoever has something to do afterwards.
+    fn with_hub<T>(&self, work: impl FnOnce(&mut Hub, &StoreHistory) -> T) -> Option<T> {
+        let state = &mut *self.state.lock();
+        let hub = state.hub.as_mut()?;
+        hub.set_cold(self.views.is_cold());
+        let result = work(hub, &state.history);
+        self.wake(state);
+        Some(result)
     }
 
     fn wake(&self, state: &mut StreamState) {
+        if let Some(ended) = state.hub.take_if(|hub| !hub.has_streams()) {
+            state.past_events += ended.stats().events_total;
+            state.past_hubs += 1;
+            self.completions.set_wants_events(false);
+            state.history.idle();
+            ended.dispose();
+        }
         let Some(hub) = &mut state.hub else { return };
         for stream in hub.take_ready() {
             if let Some(waker) = state.wakers.remove(&stream) {
                 waker.wake();
             }
         }
-        if hub.is_behind() {
+        if hub.is_busy() {
+            self.busy.notify_one();
+        }
+        if has_work(hub) {
             self.behind.notify_one();
         }
     }
+}
+
+fn has_work(hub: &Hub) -> bool {
+    hub.is_behind() || hub.is_busy() || hub.needs_encoding()
 }
 
 /// A request of a client on its watch stream.
@@ -329,7 +366,7 @@ mod tests {
         }
         assert_eq!(revisions(), [(2, 1)], "only the first has no previous row");
         while streams.catch_up_without_blocking().await {}
-        assert_eq!(revisions(), [(4, 2)]);
+        assert_eq!(revisions(), [(3, 1), (4, 1)]);
         streams.request(stream, watch(1));
         while streams.catch_up_without_blocking().await {}
         assert_eq!(revisions().iter().map(|(_, count)| count).sum::<usize>(), 3);

@@ -1,5 +1,6 @@
 //! Encoded events that are sent together.
 
+use crate::pace::Dispose;
 use crate::{Revision, WatchId};
 use bytes::{Bytes, BytesMut};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -113,6 +114,22 @@ impl EncodedEvents {
         }
     }
 
+    /// Gives the bytes another owner.
+    pub(crate) fn wrapped(self, wrap: impl FnOnce(Bytes) -> Bytes) -> EncodedEvents {
+        EncodedEvents {
+            bytes: wrap(self.bytes),
+            ..self
+        }
+    }
+
+    /// Lets `dispose` free the bytes if they are many, whichever thread drops the last of them.
+    pub(crate) fn freed_by(self, dispose: Dispose) -> EncodedEvents {
+        self.wrapped(|bytes| match bytes.len() {
+            ..LargeBytes::MIN => bytes,
+            _ => Bytes::from_owner(LargeBytes(bytes, dispose)),
+        })
+    }
+
     /// Returns the messages of several revisions, which `write` encodes once for all watchers with
     /// this key. Returns `None` if there is only one revision, or if the messages would be too
     /// long.
@@ -173,6 +190,25 @@ impl EncodedEvents {
             (Some(_), Ends::One) => self.bytes.len(),
             (Some(before), Ends::Many(ends)) => ends[before],
         }
+    }
+}
+
+/// Bytes whose pages take long to give back to the system.
+struct LargeBytes(Bytes, Dispose);
+
+impl LargeBytes {
+    const MIN: usize = 8 << 20;
+}
+
+impl AsRef<[u8]> for LargeBytes {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
+}
+
+impl Drop for LargeBytes {
+    fn drop(&mut self) {
+        self.1(Box::new(std::mem::take(&mut self.0)));
     }
 }
 

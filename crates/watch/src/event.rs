@@ -62,6 +62,11 @@ impl Event {
         std::mem::size_of::<Event>() + self.key.len() + 2 * self.row.len()
     }
 
+    /// Returns whether the history must be read to encode the event with its previous row.
+    pub(crate) fn lacks_previous(&self) -> bool {
+        self.kind != EventKind::Create && !matches!(self.with_previous.get(), Some(Some(_)))
+    }
+
     pub(crate) fn plain(&self) -> &Bytes {
         let encode = || wire::event(self.kind == EventKind::Delete, &self.row, None);
         self.plain.get_or_init(encode)

@@ -1,6 +1,10 @@
 //! The events of one revision.
 
+use crate::pace::Dispose;
 use crate::{Event, Revision};
+
+/// More events take about a millisecond to free.
+const FEW_EVENTS: usize = 8192;
 
 /// The events of one main revision, in the order of their sub-revisions. Threads share it, and it
 /// never changes, except that events are encoded when this is first needed.
@@ -9,6 +13,7 @@ pub struct EventBatch {
     revision: Revision,
     events: Box<[Event]>,
     bytes: usize,
+    dispose: Dispose,
 }
 
 impl EventBatch {
@@ -20,7 +25,16 @@ impl EventBatch {
             revision,
             events: events.into_boxed_slice(),
             bytes,
+            dispose: drop,
         }
+    }
+
+    /// Lets `dispose` free the events if they are many, whichever thread drops the batch.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn freed_by(mut self, dispose: Dispose) -> EventBatch {
+        self.dispose = dispose;
+        self
     }
 
     /// Returns the revision of the events.
@@ -36,6 +50,14 @@ impl EventBatch {
     /// Returns about how much memory the batch and its events keep in use.
     pub fn bytes(&self) -> usize {
         self.bytes
+    }
+}
+
+impl Drop for EventBatch {
+    fn drop(&mut self) {
+        if self.events.len() > FEW_EVENTS {
+            (self.dispose)(Box::new(std::mem::take(&mut self.events)));
+        }
     }
 }
 

@@ -3,9 +3,9 @@
 //! A watcher is in one of four states, see [`Place`]. While it is up to date, it is *live*: the
 //! live index finds its group for each batch. When its stream's queue is full, it is *set aside*
 //! with the first revision that did not fit, and takes no time until the client has read its
-//! responses. Then it *catches up*, like a watcher that begins in the past: it is in a second
-//! index, in which the hub looks up the changes of one window of revisions after the other, which
-//! it reads from memory or from history. After a window that ends at the newest revision, the
+//! responses. Then it *catches up*, like a watcher that begins in the past: it gets
+//! the changes of one window of revisions after the other, which the hub
+//! reads from memory or from history. After a window that ends at the newest revision, the
 //! watcher is live again. If its next revision is compacted, it becomes *compacted*, and keeps its
 //! id until the client cancels it. In etcd's words, live watchers are synced, those that catch up
 //! are unsynced, and those set aside are victims.
@@ -13,26 +13,43 @@
 //! No event is lost when a watcher changes from one state to another: batches and windows both end
 //! at the newest revision of this hub, and each watcher knows its next revision.
 //!
-//! Reading order: this file for the requests of clients, `live` for new changes, `catch_up` for
-//! past ones, `stream` and `watcher` for their state.
+//! With a [`Pace`], all work that grows with the size of a revision or the number of watchers is
+//! done in steps, and long responses are encoded outside the hub. Without one, the same code has
+//! an endless budget.
+//!
+//! Reading order: this file and `chores` for the requests of clients, `live` for new changes,
+//! `catch_up` and `replay` for past ones, `stream`, `queue` and `watcher` for their state.
 
 mod catch_up;
-mod collected;
+mod chores;
+mod collector;
+mod encoding;
 mod groups;
+mod inbox;
 mod live;
 mod look_ahead;
+mod queue;
+mod replay;
+mod steps;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod unsent;
 mod watcher;
 
+use crate::pace::{MOVE, Pace, VISIT};
 use crate::ring::Ring;
-use crate::{Body, CreateRequest, HubLimits, KeyRange, Response, Revision, WatchId};
+use crate::{Body, CreateRequest, HubLimits, Response, Revision, WatchId};
 use catch_up::CatchUp;
-use collected::Collected;
-use groups::{GroupKey, WatcherGroups};
+use chores::Chore;
+pub use encoding::Encoding;
+use groups::WatcherGroups;
+use inbox::Inbox;
+use live::Delivery;
+use queue::{Popped, Queued};
 use slotmap::SlotMap;
 use std::borrow::Cow;
+use std::collections::VecDeque;
 use stream::Stream;
 pub use stream::StreamId;
 use watcher::{HubWatcher, Place, WatcherKey};
@@ -48,6 +65,10 @@ const DUPLICATE_ID: &str = "mvcc: duplicate watch ID provided on the WatchStream
 #[derive(Debug)]
 pub struct Hub {
     limits: HubLimits,
+    pace: Pace,
+    /// Whether reading a previous row may wait for the disk.
+    is_cold: bool,
+    inbox: Inbox,
     /// The newest revisions, of which the last one is the current revision.
     ring: Ring,
     /// The newest revision that clients may have read. Its events may still be on their way here.
@@ -57,11 +78,11 @@ pub struct Hub {
     streams: SlotMap<StreamId, Stream>,
     watchers: SlotMap<WatcherKey, HubWatcher>,
     live: WatcherGroups,
-    /// Events of the current delivery to live watchers.
-    news: Collected<GroupKey>,
+    delivery: Delivery,
     catch_up: CatchUp,
-    /// Events of the current step for watchers that catch up.
-    collected: Collected<WatcherKey>,
+    chores: VecDeque<(StreamId, Chore)>,
+    /// Streams whose next events must be encoded.
+    unencoded: VecDeque<StreamId>,
     /// Streams with new responses to poll, each of them once.
     ready: Vec<StreamId>,
     events_total: u64,
@@ -90,15 +111,19 @@ impl Hub {
     pub fn new(revision: Revision, compacted: Revision, limits: HubLimits) -> Hub {
         Hub {
             limits,
+            pace: Pace::UNLIMITED,
+            is_cold: false,
+            inbox: Inbox::after(revision),
             ring: Ring::new(revision, limits.ring_bytes_max),
             readable: revision,
             compacted,
             streams: SlotMap::with_key(),
             watchers: SlotMap::with_key(),
             live: WatcherGroups::default(),
-            news: Collected::default(),
+            delivery: Delivery::default(),
             catch_up: CatchUp::default(),
-            collected: Collected::default(),
+            chores: VecDeque::new(),
+            unencoded: VecDeque::new(),
             ready: Vec::new(),
             events_total: 0,
             slow_watchers: 0,
@@ -119,15 +144,6 @@ impl Hub {
     /// Opens a stream without watchers.
     pub fn open(&mut self) -> StreamId {
         self.streams.insert(Stream::default())
-    }
-
-    /// Closes a stream with all of its watchers, and drops its queued responses. It is no error if
-    /// it was closed before.
-    pub fn close(&mut self, stream: StreamId) {
-        for key in self.watchers_of(stream) {
-            self.remove(key);
-        }
-        self.streams.remove(stream);
     }
 
     /// Returns whether there are streams.
@@ -160,70 +176,54 @@ impl Hub {
         }
     }
 
-    /// Cancels the watchers of a stream for whose range `refuse` returns a reason. There are no
-    /// more events after the responses.
-    pub fn revoke(
-        &mut self,
-        stream: StreamId,
-        refuse: impl Fn(&KeyRange) -> Option<Cow<'static, str>>,
-    ) {
-        for key in self.watchers_of(stream) {
-            let watcher = &self.watchers[key];
-            if let Some(reason) = refuse(&watcher.range) {
-                let id = watcher.id;
-                self.remove(key);
-                // Queued events are dropped, because the client may not read them for a long time.
-                if let Some(stream) = self.streams.get_mut(stream) {
-                    stream.drop_events(id);
-                }
-                self.answer(stream, id, Body::Revoked(reason));
-            }
-        }
-    }
-
-    /// Responds to a client's request for progress with one message for the whole stream. There is
-    /// no response if the stream has no watchers, if one of them is not up to date or waits for a
-    /// future revision, or if the queue is full. The client must then ask again.
-    pub fn request_progress(&mut self, stream: StreamId) {
-        let Some(asked) = self.streams.get(stream) else {
-            return;
-        };
-        let now = self.revision();
-        let knows_all = |key: &WatcherKey| self.watchers[*key].knows_all(now);
-        if !asked.watchers.is_empty() && asked.watchers.values().all(knows_all) {
-            self.offer_progress(stream, WatchId::NONE);
-        }
-    }
-
-    /// Sends regular progress notifications: to each watcher of the stream that has requested them,
-    /// had no events since the last call, and is up to date.
-    pub fn progress_tick(&mut self, stream: StreamId) {
-        let now = self.revision();
-        for key in self.watchers_of(stream) {
-            let watcher = &mut self.watchers[key];
-            let was_busy = std::mem::take(&mut watcher.is_busy);
-            if watcher.options.progress_notify && !was_busy && watcher.knows_all(now) {
-                let id = watcher.id;
-                self.offer_progress(stream, id);
-            }
-        }
-    }
-
     /// Returns the next message of a stream, or `None` if there is none now.
     pub fn poll(&mut self, stream: StreamId) -> Option<Response> {
-        let polled = self.streams.get_mut(stream)?;
-        let response = polled.pop();
-        if polled.has_room_again(&self.limits) {
-            for key in std::mem::take(&mut polled.set_aside) {
-                self.move_to(key, Place::CatchingUp);
-            }
+        self.streams.get(stream)?;
+        let response = self.pop(stream);
+        // Few at a time, because most would be set aside again if the queue has room for few.
+        while let polled = &self.streams[stream]
+            && polled.has_room_again(&self.limits)
+            && polled.catching_up < self.pace.count(MOVE)
+            && let Some((_, key)) = polled.set_aside.first().copied()
+        {
+            self.move_to(key, Place::CatchingUp);
         }
         response
     }
 
+    fn pop(&mut self, id: StreamId) -> Option<Response> {
+        let stream = &mut self.streams[id];
+        let mut budget = self.pace.budget();
+        while !budget.is_spent()
+            && let Some(popped) = stream.queue.pop()
+        {
+            match popped {
+                Popped::Response(response) => return Some(response),
+                Popped::Encoded(response) => {
+                    self.events_total += response.events().map_or(0, |all| all.count() as u64);
+                    return Some(response);
+                }
+                Popped::Dropped => budget.spend(VISIT),
+                Popped::Unencoded => {
+                    if !std::mem::replace(&mut stream.awaits_encoding, true) {
+                        self.unencoded.push_back(id);
+                    }
+                    break;
+                }
+            }
+        }
+        stream.rest();
+        if budget.is_spent() {
+            stream.announce(id, &mut self.ready);
+        }
+        None
+    }
+
     /// Returns about how many bytes are in the queue of this stream.
     pub fn queued_bytes(&self, stream: StreamId) -> usize {
-        self.streams.get(stream).map_or(0, Stream::queued_bytes)
+        self.streams
+            .get(stream)
+            .map_or(0, |stream| stream.queue.bytes())
     }
 
     /// Returns the streams that have new responses since the last call, each of them once. A stream
@@ -244,7 +244,7 @@ impl Hub {
         let limit = self.limits.queue_answers_max;
         self.streams
             .get(stream)
-            .is_some_and(|stream| stream.answers() < limit)
+            .is_some_and(|stream| stream.queue.answers() < limit && !stream.awaits_progress)
     }
 
     /// Returns statistics. This visits each stream, but not the watchers, of which there may be
@@ -255,7 +255,7 @@ impl Hub {
             watchers: self.watchers.len(),
             slow_watchers: self.slow_watchers,
             events_total: self.events_total,
-            pending_responses: self.streams.values().map(Stream::queued).sum(),
+            pending_responses: self.streams.values().map(|stream| stream.queue.len()).sum(),
         }
     }
 
@@ -283,7 +283,7 @@ impl Hub {
         let start = Revision(create.start_revision);
         let is_past = create.start_revision != 0 && start <= self.revision();
         let next = match create.start_revision {
-            0 => self.revision().max(self.readable).next(),
+            0 => self.newest().max(self.readable).next(),
             _ => start,
         };
         let key = self.watchers.insert(HubWatcher {
@@ -298,6 +298,9 @@ impl Hub {
             is_busy: false,
         });
         self.streams[stream].watchers.insert(id, key);
+        if start > self.revision() {
+            self.streams[stream].future_starts.insert((start, key));
+        }
         self.answer(stream, id, Body::Created);
         if !is_past {
             self.move_to(key, Place::Live);
@@ -320,7 +323,9 @@ impl Hub {
         let Some(watcher) = self.watchers.remove(key) else {
             return;
         };
-        self.streams[watcher.stream].watchers.remove(&watcher.id);
+        let stream = &mut self.streams[watcher.stream];
+        stream.watchers.remove(&watcher.id);
+        stream.future_starts.remove(&(watcher.start, key));
     }
 
     /// Changes the state of a watcher, and adds it to the index for its new state.
@@ -329,20 +334,35 @@ impl Hub {
         self.slow_watchers -= usize::from(watcher.is_slow());
         let left = std::mem::replace(&mut watcher.place, place);
         self.slow_watchers += usize::from(watcher.is_slow());
+        let stream = &mut self.streams[watcher.stream];
         match left {
-            Place::Live => self.live.remove(&watcher.range, &watcher.options, key),
-            Place::CatchingUp => self.catch_up.remove(key, watcher),
-            Place::SetAside => {
-                self.streams[watcher.stream].set_aside.remove(&key);
+            Place::Live => {
+                self.live.remove(&watcher.range, &watcher.options, key);
+                stream.live -= 1;
             }
+            Place::CatchingUp => {
+                self.catch_up.remove(key, watcher);
+                stream.catching_up -= 1;
+                if stream.has_room_again(&self.limits) {
+                    // The next poll lets another watcher catch up.
+                    stream.announce(watcher.stream, &mut self.ready);
+                }
+            }
+            Place::SetAside => _ = stream.set_aside.remove(&(watcher.next, key)),
             Place::Compacted | Place::Nowhere => {}
         }
         match place {
-            Place::Live => self.live.insert(&watcher.range, &watcher.options, key),
-            Place::CatchingUp => self.catch_up.insert(key, watcher),
+            Place::Live => {
+                self.live.insert(&watcher.range, &watcher.options, key);
+                stream.live += 1;
+            }
+            Place::CatchingUp => {
+                self.catch_up.insert(key, watcher);
+                stream.catching_up += 1;
+            }
             Place::SetAside => {
                 watcher.was_set_aside = true;
-                self.streams[watcher.stream].set_aside.insert(key);
+                stream.set_aside.insert((watcher.next, key));
             }
             Place::Compacted | Place::Nowhere => {}
         }
@@ -353,7 +373,7 @@ impl Hub {
         let header_revision = match body {
             Body::Compacted(_) => Revision(0),
             // The client must not find an older revision than it has read.
-            Body::Created => self.revision().max(self.readable),
+            Body::Created => self.newest().max(self.readable),
             _ => self.revision(),
         };
         let response = Response {
@@ -361,19 +381,6 @@ impl Hub {
             header_revision,
             body,
         };
-        self.streams[stream].push(stream, response, &mut self.ready);
-    }
-
-    fn offer_progress(&mut self, stream: StreamId, id: WatchId) {
-        if !self.streams[stream].is_full(&self.limits) {
-            self.answer(stream, id, Body::Progress);
-        }
-    }
-
-    fn watchers_of(&self, stream: StreamId) -> Vec<WatcherKey> {
-        let stream = self.streams.get(stream);
-        stream.map_or_else(Vec::new, |stream| {
-            stream.watchers.values().copied().collect()
-        })
+        self.streams[stream].push(stream, Queued::Response(response), &mut self.ready);
     }
 }

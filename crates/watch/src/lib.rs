@@ -52,15 +52,18 @@
 //! ```
 
 mod compat;
+mod deferred;
 mod encoded_events;
 mod error;
 mod event;
 mod event_batch;
 mod event_encoder;
+mod event_filter;
 mod history;
 mod hub;
 mod key_range;
 mod limits;
+mod pace;
 mod previous_rows;
 mod range_index;
 mod request;
@@ -86,6 +89,13 @@ pub use response::{Body, Response};
 pub use revision::Revision;
 pub use watch_id::WatchId;
 pub use wire::Message;
+
+/// What only connects the crates of ferrod. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::hub::Encoding;
+    pub use crate::pace::{Dispose, Pace};
+}
 
 /// Compiles the example in the README.
 #[cfg(doctest)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::{EventBatch, History};
 
 /// Rows that are announced together.
-const READ_AHEAD_ROWS: usize = 64;
+pub(crate) const READ_AHEAD_ROWS: usize = 64;
 
 /// Events whose previous rows some watcher needs. See [`Hub::previous_rows`](crate::Hub::previous_rows).
 #[derive(Debug, Default)]

@@ -11,6 +11,7 @@ mod tests;
 
 use crate::KeyRange;
 use bytes::Bytes;
+pub(crate) use interval_tree::RangeCursor;
 use interval_tree::{High, IntervalTree};
 use std::collections::{BTreeSet, HashMap};
 
@@ -65,10 +66,33 @@ impl<T: Copy + Ord> RangeIndex<T> {
 
     /// Calls `visit` for each item whose range contains `key`. An item that was added under several
     /// such ranges is visited once for each.
-    pub(crate) fn for_each(&self, key: &[u8], mut visit: impl FnMut(T)) {
-        if let Some(items) = self.keys.get(key) {
-            items.iter().copied().for_each(&mut visit);
+    ///
+    /// If `visit` returns false, this ends after the items of a range, and returns where to go on.
+    /// The index may change until then.
+    pub(crate) fn visit(
+        &self,
+        key: &[u8],
+        after: Option<&RangeCursor>,
+        mut visit: impl FnMut(T) -> bool,
+    ) -> Option<RangeCursor> {
+        if after.is_none() {
+            for item in self.keys.get(key).into_iter().flatten() {
+                visit(*item);
+            }
         }
-        self.ranges.for_each(key, &mut visit);
+        self.ranges.visit(key, after, &mut visit)
+    }
+
+    /// Pauses after each range.
+    #[cfg(test)]
+    fn for_each(&self, key: &[u8], mut visit: impl FnMut(T)) {
+        let mut pause = |item| {
+            visit(item);
+            false
+        };
+        let mut after = None;
+        while let Some(cursor) = self.visit(key, after.as_ref(), &mut pause) {
+            after = Some(cursor);
+        }
     }
 }

@@ -50,6 +50,10 @@ impl Ring {
         *self = Ring::new(last, self.bytes_max);
     }
 
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Returns the newest revision.
     pub(crate) fn last(&self) -> Revision {
         self.last

@@ -6,10 +6,12 @@ use bytes::{Bytes, BytesMut};
 use ferrod_mvcc::{Change, ChangeKind, Changes, KeyValue};
 use ferrod_watch::{EventBatch, EventKind, Revision};
 
+use super::background::dispose;
+
 /// Returns the events of one transaction.
 pub(crate) fn batch(changes: &Changes) -> Arc<EventBatch> {
     let events = changes.list.iter().map(event).collect();
-    Arc::new(EventBatch::new(Revision(changes.revision), events))
+    Arc::new(EventBatch::new(Revision(changes.revision), events).freed_by(dispose))
 }
 
 fn event(change: &Change) -> ferrod_watch::Event {

@@ -7,6 +7,7 @@ use ferrod_mvcc::{Budget, ChangeRef, KeyValue, Reader};
 use ferrod_watch::{Error, Event, EventBatch, EventKind, History, HistoryRead, Revision, Window};
 use parking_lot::Mutex;
 
+use super::background::dispose;
 use super::events::delete_row;
 
 /// Reads the history of the store. Only one thread uses it, so the lock never blocks.
@@ -111,8 +112,9 @@ impl Batches {
     fn close(&mut self) {
         if !self.changes.is_empty() {
             let changes = std::mem::take(&mut self.changes);
-            self.done
-                .push(Arc::new(EventBatch::new(Revision(self.revision), changes)));
+            self.done.push(Arc::new(
+                EventBatch::new(Revision(self.revision), changes).freed_by(dispose),
+            ));
         }
     }
 

@@ -1,20 +1,22 @@
-//! Live watchers, grouped by their range and options.
+//! Watchers, grouped by their range and options.
 //!
 //! A thousand watchers of the same prefix are one group. For each change it is found once, and its
 //! events are combined once for all of them.
 
 use super::WatcherKey;
-use crate::range_index::RangeIndex;
-use crate::{EventKind, KeyRange, WatcherOptions};
+use crate::event_filter::EventFilter;
+use crate::range_index::{RangeCursor, RangeIndex};
+use crate::{KeyRange, WatcherOptions};
 use slotmap::SlotMap;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
+use std::ops::Bound;
 
 slotmap::new_key_type! {
     /// Identifies a group.
     pub(super) struct GroupKey;
 }
 
-/// Live watchers, grouped by their filters.
+/// Watchers, grouped by their filters.
 #[derive(Debug, Default)]
 pub(super) struct WatcherGroups {
     index: RangeIndex<GroupKey>,
@@ -23,21 +25,12 @@ pub(super) struct WatcherGroups {
     by_filter: HashMap<EventFilter, GroupKey>,
 }
 
-/// The range and the options, which decide which events a watcher gets and in which form.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct EventFilter {
-    range: KeyRange,
-    no_put: bool,
-    no_delete: bool,
-    prev_kv: bool,
-}
-
 /// Watchers that get the same events.
 #[derive(Debug)]
-pub(super) struct WatcherGroup {
+struct WatcherGroup {
     filter: EventFilter,
-    /// Invariant: sorted, and not empty.
-    members: Vec<WatcherKey>,
+    /// Invariant: not empty.
+    members: BTreeSet<WatcherKey>,
 }
 
 impl WatcherGroups {
@@ -46,20 +39,18 @@ impl WatcherGroups {
         range: &KeyRange,
         options: &WatcherOptions,
         watcher: WatcherKey,
-    ) {
+    ) -> GroupKey {
         let filter = EventFilter::new(range, options);
         let key = *self.by_filter.entry(filter).or_insert_with_key(|filter| {
             let key = self.groups.insert(WatcherGroup {
                 filter: filter.clone(),
-                members: Vec::new(),
+                members: BTreeSet::new(),
             });
             self.index.insert(range, key);
             key
         });
-        let members = &mut self.groups[key].members;
-        if let Err(at) = members.binary_search(&watcher) {
-            members.insert(at, watcher);
-        }
+        self.groups[key].members.insert(watcher);
+        key
     }
 
     pub(super) fn remove(
@@ -73,9 +64,7 @@ impl WatcherGroups {
             return;
         };
         let members = &mut self.groups[key].members;
-        if let Ok(at) = members.binary_search(&watcher) {
-            members.remove(at);
-        }
+        members.remove(&watcher);
         if members.is_empty() {
             self.index.remove(range, key);
             self.groups.remove(key);
@@ -83,48 +72,35 @@ impl WatcherGroups {
         }
     }
 
-    /// Calls `visit` for each group that must receive the change.
-    pub(super) fn for_each(
+    /// Visits the groups whose range contains `key`, as [`RangeIndex::visit`] does.
+    pub(super) fn visit(
         &self,
         key: &[u8],
-        kind: EventKind,
-        mut visit: impl FnMut(GroupKey, &WatcherGroup),
-    ) {
-        self.index.for_each(key, |group_key| {
-            let group = &self.groups[group_key];
-            if group.filter.wants(kind) {
-                visit(group_key, group);
-            }
-        });
+        after: Option<&RangeCursor>,
+        mut visit: impl FnMut(GroupKey, &EventFilter) -> bool,
+    ) -> Option<RangeCursor> {
+        self.index
+            .visit(key, after, |group| visit(group, &self.groups[group].filter))
     }
 
-    /// Returns the watchers of a group.
-    pub(super) fn members(&self, group: GroupKey) -> &[WatcherKey] {
-        &self.groups[group].members
-    }
-}
-
-impl WatcherGroup {
-    /// Returns whether its events contain the rows that they replaced.
-    pub(super) fn prev_kv(&self) -> bool {
-        self.filter.prev_kv
-    }
-}
-
-impl EventFilter {
-    fn new(range: &KeyRange, options: &WatcherOptions) -> EventFilter {
-        EventFilter {
-            range: range.clone(),
-            no_put: options.no_put,
-            no_delete: options.no_delete,
-            prev_kv: options.prev_kv,
-        }
+    pub(super) fn keys(&self) -> impl Iterator<Item = GroupKey> {
+        self.groups.keys()
     }
 
-    fn wants(&self, kind: EventKind) -> bool {
-        match kind {
-            EventKind::Create | EventKind::Update => !self.no_put,
-            EventKind::Delete => !self.no_delete,
-        }
+    /// Returns the watchers of a group that follow `after`; none if the group is gone.
+    pub(super) fn members(
+        &self,
+        group: GroupKey,
+        after: Option<WatcherKey>,
+    ) -> impl Iterator<Item = WatcherKey> {
+        let rest = (
+            after.map_or(Bound::Unbounded, Bound::Excluded),
+            Bound::Unbounded,
+        );
+        let members = self
+            .groups
+            .get(group)
+            .map(|group| group.members.range(rest));
+        members.unwrap_or_default().copied()
     }
 }

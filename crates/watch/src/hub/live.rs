@@ -1,9 +1,47 @@
 //! Delivers new changes to watchers that are up to date.
+//!
+//! A delivery first collects the events of a few revisions, and then visits the watchers of each
+//! group that has some. Watchers may come and go between its steps: one that becomes live meanwhile
+//! begins after the revisions that the delivery has taken so far.
 
+use super::collector::{Collector, Share};
 use super::groups::GroupKey;
+use super::queue::Queued;
 use super::{Hub, Place, WatcherKey};
+use crate::pace::{Budget, MOVE, RESPONSE, VISIT};
 use crate::{EncodedEvents, EventBatch, History, Revision};
 use std::sync::Arc;
+
+/// The delivery to live watchers.
+#[derive(Debug, Default)]
+pub(super) struct Delivery {
+    phase: Phase,
+    /// Its first revision. The last is that of the hub.
+    first: Revision,
+    collector: Collector,
+    /// The last watcher of the collector's first group that was visited.
+    visited: Option<WatcherKey>,
+    /// The events that were combined for an earlier watcher of that group.
+    combined: Option<EncodedEvents>,
+}
+
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    #[default]
+    Idle,
+    /// Takes revisions up to this one at most.
+    Collecting(Revision),
+    Queueing,
+    /// The revisions have no batches, so all watchers must catch up.
+    Skipping,
+}
+
+impl Delivery {
+    /// Returns whether live watchers have all events up to the revision of the hub.
+    pub(super) fn is_idle(&self) -> bool {
+        self.phase == Phase::Idle
+    }
+}
 
 impl Hub {
     /// Delivers a published revision. This is [`Hub::on_batches`] with one revision.
@@ -25,10 +63,10 @@ impl Hub {
     /// If the revisions do not follow the last one without a gap, because events would be lost or
     /// repeated.
     pub fn on_batches(&mut self, batches: &[Arc<EventBatch>], history: &(impl History + ?Sized)) {
-        let mut rest = batches;
-        while !rest.is_empty() {
-            rest = self.deliver(rest, history);
+        for batch in batches {
+            self.inbox.push(batch.clone(), &self.pace);
         }
+        self.step(history);
     }
 
     /// Notes that revisions before `revision` may be missing in the history. Watchers that still
@@ -45,100 +83,144 @@ impl Hub {
     /// # Panics
     /// If `revision` is before the newest one that the hub has received.
     pub fn on_install(&mut self, revision: Revision, compacted: Revision) {
-        let first_missed = self.revision().next();
         self.on_compaction(compacted);
-        if revision < first_missed {
-            assert_eq!(revision, self.revision(), "revisions do not go backwards");
+        if revision <= self.inbox.newest() {
+            assert_eq!(
+                revision,
+                self.inbox.newest(),
+                "revisions do not go backwards"
+            );
             return;
         }
-        self.ring.restart(revision);
-        let missed = |w: &super::HubWatcher| {
-            w.place == Place::Live && w.next <= revision && !is_gap_ignored()
-        };
-        let keys: Vec<_> = self
-            .watchers
-            .iter()
-            .filter(|(_, w)| missed(w))
-            .map(|(k, _)| k)
-            .collect();
-        for key in keys {
-            let watcher = &mut self.watchers[key];
-            watcher.next = watcher.next.max(first_missed);
-            self.move_to(key, Place::CatchingUp);
+        self.inbox.skip_to(revision, &self.pace);
+        if self.delivery.is_idle() {
+            self.begin_delivery();
+            self.visit_groups(&mut self.pace.budget());
         }
     }
 
-    /// Delivers at least one batch to live watchers, and returns the ones that are left.
-    fn deliver<'b>(
+    /// Begins a delivery or continues it, and returns whether it has ended.
+    pub(super) fn deliver(
         &mut self,
-        batches: &'b [Arc<EventBatch>],
         history: &(impl History + ?Sized),
-    ) -> &'b [Arc<EventBatch>] {
-        let Hub {
-            ring, live, news, ..
-        } = self;
-        let (mut taken, mut bytes) = (0, 0);
-        for batch in batches {
-            ring.push(batch.clone());
-            for event in batch.events() {
-                let mut encoder = event.encoder(batch.revision(), history);
-                let mut longest = 0;
-                live.for_each(event.key(), event.kind(), |key, group| {
-                    let encoded = encoder.encode(group.prev_kv());
-                    longest = longest.max(encoded.len());
-                    news.add(key, batch.revision(), encoded);
-                });
-                bytes += longest;
+        budget: &mut Budget,
+    ) -> bool {
+        if self.delivery.is_idle() {
+            self.begin_delivery();
+        }
+        while let Phase::Collecting(last) = self.delivery.phase {
+            let collector = &mut self.delivery.collector;
+            if !collector.collect(&self.live, history, self.is_cold, budget) {
+                return false;
             }
-            taken += 1;
-            if bytes >= self.limits.response_bytes_max {
-                break;
+            if self.ring.last() < last
+                && collector.bytes < self.limits.response_bytes_max.max(1)
+                && let Some(batch) = self.inbox.pop(&self.pace)
+            {
+                budget.spend(VISIT);
+                self.ring.push(batch.clone());
+                collector.begin(batch, &self.pace);
+            } else {
+                self.delivery.phase = Phase::Queueing;
             }
         }
-        let (told, rest) = batches.split_at(taken);
-        let mut overflow = Vec::new();
-        let order = self.news.take_order();
-        for group in &order {
-            self.queue_for_group(*group, &mut overflow);
-        }
-        self.news.give_back(order);
-        let first = told[0].revision();
-        for key in overflow {
-            let watcher = &mut self.watchers[key];
-            watcher.next = watcher.next.max(first);
-            self.move_to(key, Place::SetAside);
-        }
-        rest
+        self.visit_groups(budget)
     }
 
-    /// Queues the events that were collected for a group, and returns the watchers whose queue was
-    /// full.
-    fn queue_for_group(&mut self, group: GroupKey, overflow: &mut Vec<WatcherKey>) {
-        let Some(news) = self.news.take(group) else {
-            return;
-        };
-        let all = EncodedEvents::apart(&news);
-        for key in self.live.members(group) {
-            let watcher = &mut self.watchers[*key];
-            // A watcher that waits for a later revision may only need the last events.
-            let skipped = news.partition_point(|(revision, _)| *revision < watcher.next);
-            let Some((header_revision, _)) = news[skipped..].last() else {
-                continue;
-            };
-            let stream = &mut self.streams[watcher.stream];
-            if stream.is_full(&self.limits) {
-                overflow.push(*key);
-                continue;
+    fn begin_delivery(&mut self) {
+        self.delivery.first = self.revision().next();
+        self.delivery.phase = match self.inbox.take_gap() {
+            Some(last) => {
+                self.ring.restart(last);
+                self.delivery.collector.order.extend(self.live.keys());
+                Phase::Skipping
             }
-            let events = if skipped == 0 {
-                all.clone()
-            } else {
-                EncodedEvents::apart(&news[skipped..])
+            None => Phase::Collecting(self.inbox.newest()),
+        };
+    }
+
+    /// Returns whether all watchers are visited, which ends the delivery.
+    fn visit_groups(&mut self, budget: &mut Budget) -> bool {
+        while let Some(group) = self.delivery.collector.order.front().copied() {
+            let (behind, place) = match self.delivery.phase {
+                Phase::Skipping => (self.skip_for_group(group, budget), Place::CatchingUp),
+                _ => (self.queue_for_group(group, budget), Place::SetAside),
             };
-            self.events_total += events.count() as u64;
-            let response = watcher.response(*header_revision, events);
-            stream.push(watcher.stream, response, &mut self.ready);
+            for key in behind {
+                let watcher = &mut self.watchers[key];
+                watcher.next = watcher.next.max(self.delivery.first);
+                self.move_to(key, place);
+            }
+            if budget.is_spent() {
+                return false;
+            }
+            self.delivery.collector.pop_group(budget);
+            (self.delivery.visited, self.delivery.combined) = (None, None);
         }
+        self.delivery.collector.clear();
+        self.delivery.phase = Phase::Idle;
+        true
+    }
+
+    /// Returns the next watchers of a group that miss revisions.
+    fn skip_for_group(&mut self, group: GroupKey, budget: &mut Budget) -> Vec<WatcherKey> {
+        let mut members = self.live.members(group, self.delivery.visited);
+        let mut behind = Vec::new();
+        while !budget.is_spent()
+            && let Some(key) = members.next()
+        {
+            self.delivery.visited = Some(key);
+            budget.spend(MOVE);
+            if self.watchers[key].next <= self.ring.last() && !is_gap_ignored() {
+                behind.push(key);
+            }
+        }
+        behind
+    }
+
+    /// Queues the events of a group for its next watchers, and returns those whose queue was full.
+    fn queue_for_group(&mut self, group: GroupKey, budget: &mut Budget) -> Vec<WatcherKey> {
+        let Delivery {
+            collector,
+            visited,
+            combined,
+            ..
+        } = &mut self.delivery;
+        let (last, mut behind) = (self.ring.last(), Vec::new());
+        let Some(news) = collector.news.get_mut(group) else {
+            return behind;
+        };
+        let mut members = self.live.members(group, *visited);
+        while !budget.is_spent()
+            && let Some(key) = members.next()
+        {
+            *visited = Some(key);
+            budget.spend(RESPONSE);
+            let watcher = &mut self.watchers[key];
+            let stream = &mut self.streams[watcher.stream];
+            // A watcher that waits for a later revision may only need the last events.
+            let item = match news.share(watcher.next, last) {
+                None => continue,
+                Some(_) if stream.is_full(&self.limits) => {
+                    budget.spend(MOVE);
+                    behind.push(key);
+                    continue;
+                }
+                Some(Share::Deferred) => news.defer(watcher, last, &mut collector.batches),
+                Some(Share::Encoded(events)) => {
+                    combined.take_if(|known| known.count() != events.len());
+                    let all = combined.get_or_insert_with(|| {
+                        let all = EncodedEvents::apart(events);
+                        budget.spend(all.bytes().len());
+                        all
+                    });
+                    self.events_total += events.len() as u64;
+                    Queued::Response(watcher.response(events[events.len() - 1].0, all.clone()))
+                }
+            };
+            stream.push(watcher.stream, item, &mut self.ready);
+        }
+        behind
     }
 }
 

@@ -2,17 +2,26 @@
 
 use std::sync::Arc;
 
-use super::Hub;
+use super::groups::WatcherGroups;
+use super::{Hub, Place};
 use crate::{Event, EventBatch, EventKind, PreviousRows};
 
 impl Hub {
     /// Returns the events of these batches that would be delivered with a previous row which is not
-    /// read yet.
+    /// read yet. This visits all watchers if some catch up.
     pub fn previous_rows(&self, batches: &[Arc<EventBatch>]) -> PreviousRows {
         let mut rows = PreviousRows::default();
+        let mut behind = WatcherGroups::default();
+        if self.is_behind() {
+            for (key, watcher) in &self.watchers {
+                if watcher.place == Place::CatchingUp {
+                    behind.insert(&watcher.range, &watcher.options, key);
+                }
+            }
+        }
         for batch in batches {
             let events = batch.events().iter().enumerate();
-            let wanted = events.filter(|(_, event)| self.wants_previous(event));
+            let wanted = events.filter(|(_, event)| self.wants_previous(event, &behind));
             rows.events
                 .extend(wanted.map(|(at, _)| (batch.clone(), at)));
         }
@@ -28,17 +37,17 @@ impl Hub {
         })
     }
 
-    fn wants_previous(&self, event: &Event) -> bool {
+    fn wants_previous(&self, event: &Event, behind: &WatcherGroups) -> bool {
         if event.kind() == EventKind::Create || event.with_previous.get().is_some() {
             return false;
         }
         let mut is_wanted = false;
-        self.live.for_each(event.key(), event.kind(), |_, group| {
-            is_wanted |= group.prev_kv()
-        });
-        self.catch_up.by_range.for_each(event.key(), |key| {
-            is_wanted |= self.watchers[key].options.prev_kv
-        });
+        for groups in [&self.live, behind] {
+            groups.visit(event.key(), None, |_, filter| {
+                is_wanted |= filter.prev_kv && filter.wants(event.kind());
+                !is_wanted
+            });
+        }
         is_wanted
     }
 }

@@ -1,8 +1,9 @@
 //! One stream: the ids of its watchers, and the queue to its client.
 
 use super::WatcherKey;
-use crate::{Body, HubLimits, Response, WatchId};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use super::queue::{Queued, ResponseQueue};
+use crate::{HubLimits, Revision, WatchId};
+use std::collections::{BTreeMap, BTreeSet};
 
 slotmap::new_key_type! {
     /// Identifies a stream within its hub. Never reused.
@@ -13,13 +14,22 @@ slotmap::new_key_type! {
 #[derive(Debug, Default)]
 pub(super) struct Stream {
     pub(super) watchers: BTreeMap<WatchId, WatcherKey>,
-    /// Watchers whose next events did not fit into the queue.
-    pub(super) set_aside: BTreeSet<WatcherKey>,
+    /// Watchers whose next events did not fit into the queue, by their next revisions.
+    pub(super) set_aside: BTreeSet<(Revision, WatcherKey)>,
+    /// Watchers whose start was in the future when they were created, by that start.
+    pub(super) future_starts: BTreeSet<(Revision, WatcherKey)>,
+    /// Numbers of watchers in these states.
+    pub(super) live: usize,
+    pub(super) catching_up: usize,
     /// The next id to try for a new watcher. It never decreases.
     next_id: i64,
-    queue: VecDeque<Response>,
-    bytes: usize,
-    answers: usize,
+    pub(super) queue: ResponseQueue,
+    /// Whether the hub knows that the first events of the queue must be encoded.
+    pub(super) awaits_encoding: bool,
+    /// Whether a chore of this kind is unfinished.
+    pub(super) awaits_progress: bool,
+    pub(super) is_ticking: bool,
+    pub(super) is_closing: bool,
     /// Whether the owner knows that there are responses to poll, or will find the stream in the
     /// list of ready streams.
     is_announced: bool,
@@ -34,37 +44,26 @@ impl Stream {
         if wanted != 0 {
             return (!self.watchers.contains_key(&WatchId(wanted))).then_some(WatchId(wanted));
         }
-        while self.watchers.contains_key(&WatchId(self.next_id)) {
-            self.next_id += 1;
-        }
-        self.next_id += 1;
+        let taken = self
+            .watchers
+            .range(WatchId(self.next_id)..)
+            .zip(self.next_id..);
+        self.next_id += 1 + taken.take_while(|((id, _), next)| id.0 == *next).count() as i64;
         Some(WatchId(self.next_id - 1))
     }
 
     /// Queues a response, and adds the stream to `ready` if its owner must be told.
-    pub(super) fn push(
-        &mut self,
-        id: super::StreamId,
-        response: Response,
-        ready: &mut Vec<super::StreamId>,
-    ) {
-        self.bytes += response.bytes();
-        self.answers += usize::from(is_answer(&response));
-        self.queue.push_back(response);
+    pub(super) fn push(&mut self, id: StreamId, item: Queued, ready: &mut Vec<StreamId>) {
+        self.queue.push(item);
+        self.announce(id, ready);
+    }
+
+    /// Makes sure that the owner polls the stream.
+    pub(super) fn announce(&mut self, id: StreamId, ready: &mut Vec<StreamId>) {
         let was_announced = std::mem::replace(&mut self.is_announced, true);
         if !was_announced && !std::mem::replace(&mut self.is_listed, true) {
             ready.push(id);
         }
-    }
-
-    /// Drops the queued events of a watcher.
-    pub(super) fn drop_events(&mut self, id: WatchId) {
-        let bytes = &mut self.bytes;
-        self.queue.retain(|response| {
-            let is_dropped = response.watch_id == id && response.events().is_some();
-            *bytes -= if is_dropped { response.bytes() } else { 0 };
-            !is_dropped
-        });
     }
 
     /// Notes that the owner has taken the list of ready streams.
@@ -72,23 +71,24 @@ impl Stream {
         self.is_listed = false;
     }
 
-    pub(super) fn pop(&mut self) -> Option<Response> {
-        let Some(response) = self.queue.pop_front() else {
-            self.is_announced = false;
-            return None;
-        };
-        self.bytes -= response.bytes();
-        self.answers -= usize::from(is_answer(&response));
-        if self.queue.is_empty() && self.queue.capacity() > 1024 {
-            self.queue = VecDeque::new();
-        }
-        Some(response)
+    /// Notes that the owner has found nothing to poll.
+    pub(super) fn rest(&mut self) {
+        self.is_announced = false;
+    }
+
+    /// Returns whether there are watchers, and all have received all events up to `now`.
+    pub(super) fn knows_all(&self, now: Revision) -> bool {
+        let have_started = self
+            .future_starts
+            .last()
+            .is_none_or(|(start, _)| *start <= now);
+        self.live > 0 && self.live == self.watchers.len() && have_started
     }
 
     /// Returns whether events must wait. An empty queue is never full.
     pub(super) fn is_full(&self, limits: &HubLimits) -> bool {
         self.queue.len() >= self.responses_max(limits)
-            || self.bytes >= limits.queue_bytes_max.max(1)
+            || self.queue.bytes() >= limits.queue_bytes_max.max(1)
     }
 
     /// Returns whether watchers were set aside and the queue is at most half full. They continue
@@ -96,22 +96,7 @@ impl Stream {
     pub(super) fn has_room_again(&self, limits: &HubLimits) -> bool {
         !self.set_aside.is_empty()
             && self.queue.len() <= self.responses_max(limits) / 2
-            && self.bytes <= limits.queue_bytes_max / 2
-    }
-
-    /// Returns the number of queued responses to requests.
-    pub(super) fn answers(&self) -> usize {
-        self.answers
-    }
-
-    /// Returns about how many bytes are queued.
-    pub(super) fn queued_bytes(&self) -> usize {
-        self.bytes
-    }
-
-    /// Returns the number of queued responses.
-    pub(super) fn queued(&self) -> usize {
-        self.queue.len()
+            && self.queue.bytes() <= limits.queue_bytes_max / 2
     }
 
     fn responses_max(&self, limits: &HubLimits) -> usize {
@@ -120,11 +105,4 @@ impl Stream {
             .max(2 * self.watchers.len())
             .max(1)
     }
-}
-
-fn is_answer(response: &Response) -> bool {
-    matches!(
-        response.body,
-        Body::Created | Body::Refused(_) | Body::Canceled | Body::Revoked(_)
-    )
 }

@@ -4,4 +4,5 @@ mod model;
 mod random;
 mod script;
 mod speed;
+mod steps;
 mod store;

@@ -8,6 +8,7 @@
 use bytes::Bytes;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 
 /// The end of a range. The end of the key space is above all keys.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,6 +27,10 @@ impl High {
         }
     }
 }
+
+/// The last range that a search has visited.
+#[derive(Debug)]
+pub(crate) struct RangeCursor(Bytes, High);
 
 /// Sets of items for each distinct range.
 #[derive(Debug)]
@@ -66,9 +71,14 @@ impl<T: Copy + Ord> IntervalTree<T> {
         self.root = remove(self.root.take(), low, high, item);
     }
 
-    /// Visits the items of all ranges that contain `key`.
-    pub(super) fn for_each(&self, key: &[u8], visit: &mut impl FnMut(T)) {
-        for_each(&self.root, key, visit);
+    /// Visits the items of the ranges that contain `key`, up to one for which `visit` returns false.
+    pub(super) fn visit(
+        &self,
+        key: &[u8],
+        after: Option<&RangeCursor>,
+        visit: &mut impl FnMut(T) -> bool,
+    ) -> Option<RangeCursor> {
+        search(&self.root, key, after, visit).break_value()
     }
 
     #[cfg(test)]
@@ -77,19 +87,32 @@ impl<T: Copy + Ord> IntervalTree<T> {
     }
 }
 
-fn for_each<T: Copy>(link: &Link<T>, key: &[u8], visit: &mut impl FnMut(T)) {
-    let Some(node) = link else { return };
-    if !node.high_max.is_above(key) {
-        return;
+fn search<T: Copy>(
+    link: &Link<T>,
+    key: &[u8],
+    after: Option<&RangeCursor>,
+    visit: &mut impl FnMut(T) -> bool,
+) -> ControlFlow<RangeCursor> {
+    let Some(node) = link.as_ref().filter(|node| node.high_max.is_above(key)) else {
+        return ControlFlow::Continue(());
+    };
+    if after.is_some_and(|RangeCursor(low, high)| node.compare(low, high).is_ge()) {
+        return search(&node.right, key, after, visit);
     }
-    for_each(&node.left, key, visit);
+    search(&node.left, key, after, visit)?;
     if key < node.low.as_ref() {
-        return;
+        return ControlFlow::Continue(());
     }
     if node.high.is_above(key) {
-        node.items.iter().copied().for_each(&mut *visit);
+        let mut goes_on = true;
+        for item in &node.items {
+            goes_on &= visit(*item);
+        }
+        if !goes_on {
+            return ControlFlow::Break(RangeCursor(node.low.clone(), node.high.clone()));
+        }
     }
-    for_each(&node.right, key, visit);
+    search(&node.right, key, None, visit)
 }
 
 fn insert<T: Ord>(link: Link<T>, low: &Bytes, high: &High, item: T) -> Box<Node<T>> {

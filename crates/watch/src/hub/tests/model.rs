@@ -37,7 +37,7 @@ struct Watcher {
 }
 
 impl Model {
-    pub(super) fn create(&mut self, create: &CreateRequest, now: Revision) {
+    pub(super) fn create(&mut self, create: &CreateRequest, now: Revision, delivered: Revision) {
         let number = self.number(create.watch_id);
         let refused =
             create.start_revision < 0 || create.denied.is_some() || create.range.is_empty();
@@ -61,7 +61,7 @@ impl Model {
                 };
                 Answer::Created(number, now, watcher)
             }
-            _ => Answer::Refused(now),
+            _ => Answer::Refused(delivered),
         };
         self.answers.push_back(answer);
     }

@@ -2,6 +2,7 @@
 
 use super::model::Model;
 use super::store::Store;
+use crate::internal::{Encoding, Pace};
 use crate::{
     CreateRequest, Error, EventBatch, HistoryRead, Hub, HubLimits, KeyRange, Revision, StreamId,
     WatchId, WatcherOptions, Window,
@@ -29,6 +30,10 @@ enum Op {
     ReadElsewhere,
     Compact(i64),
     Install(usize),
+    Steps(usize),
+    /// Takes a step of encoding, which is run when this operation is next chosen.
+    Encode,
+    Cold(bool),
 }
 
 /// A request to create a watcher. The start is relative to the current revision.
@@ -87,6 +92,16 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
+/// Also the operations that a hub with a pace needs.
+fn paced_op() -> impl Strategy<Value = Op> {
+    prop_oneof![
+        20 => op(),
+        6 => (1..20usize).prop_map(Op::Steps),
+        6 => Just(Op::Encode),
+        1 => any::<bool>().prop_map(Op::Cold),
+    ]
+}
+
 fn limits() -> impl Strategy<Value = (HubLimits, usize)> {
     (
         1..6usize,
@@ -119,11 +134,12 @@ struct World {
     hub: Hub,
     streams: Vec<(StreamId, Model)>,
     elsewhere: Option<(HistoryRead, Result<Window, Error>)>,
+    encoding: Option<Encoding>,
 }
 
 impl World {
-    fn new(limits: HubLimits, read_max: usize) -> World {
-        let mut hub = Hub::new(Revision(1), Revision(0), limits);
+    fn new(limits: HubLimits, read_max: usize, pace: Pace) -> World {
+        let mut hub = Hub::new(Revision(1), Revision(0), limits).with_pace(pace);
         let streams = vec![(hub.open(), Model::default())];
         World {
             store: Store {
@@ -133,12 +149,17 @@ impl World {
             hub,
             streams,
             elsewhere: None,
+            encoding: None,
         }
     }
 
     fn step(&mut self, op: Op) {
         let now = self.store.revision();
+        let delivered = self.hub.revision();
         match op {
+            Op::Steps(count) => (0..count).for_each(|_| self.hub.step(&self.store)),
+            Op::Encode => self.encode(),
+            Op::Cold(is_cold) => self.hub.set_cold(is_cold),
             Op::Txns(txns) => {
                 let batches: Vec<_> = txns.iter().filter_map(|edits| self.txn(edits)).collect();
                 self.hub.on_batches(&batches, &self.store);
@@ -152,14 +173,14 @@ impl World {
             Op::Create(n, wish) => {
                 let create = wish.create(now);
                 let (stream, model) = self.stream(n);
-                model.create(&create, now);
+                model.create(&create, now, delivered);
                 let stream = *stream;
                 self.hub.create(stream, create);
             }
             Op::Cancel(n, which) => {
                 let (stream, model) = self.stream(n);
                 let id = model.some_number(which).unwrap_or(WatchId(77));
-                model.cancel(id, now);
+                model.cancel(id, delivered);
                 let stream = *stream;
                 self.hub.cancel(stream, id);
             }
@@ -186,7 +207,7 @@ impl World {
                     .on_install(self.store.revision(), self.store.compacted);
             }
         }
-        assert_eq!(self.hub.revision(), self.store.revision());
+        assert_eq!(self.hub.newest(), self.store.revision());
     }
 
     fn txn(&mut self, edits: &[Edit]) -> Option<Arc<EventBatch>> {
@@ -217,6 +238,16 @@ impl World {
         }
     }
 
+    fn encode(&mut self) {
+        match self.encoding.take() {
+            Some(mut encoding) => {
+                encoding.run(&self.store);
+                self.hub.on_encoded(encoding);
+            }
+            None => self.encoding = self.hub.next_encoding(),
+        }
+    }
+
     fn read_elsewhere(&mut self) {
         match self.elsewhere.take() {
             Some((read, result)) => self.hub.on_history(read, result, &self.store),
@@ -230,8 +261,17 @@ impl World {
     /// Reads all streams until there are no more responses, in the order of the list of ready
     /// streams.
     fn finish(mut self) {
-        while self.hub.is_behind() || !self.drain() {
+        // Streams that were only partly polled before are not in the list again.
+        (0..self.streams.len()).for_each(|n| self.poll(n, usize::MAX));
+        while !self.drain()
+            || self.hub.is_behind()
+            || self.hub.is_busy()
+            || self.hub.needs_encoding()
+            || self.encoding.is_some()
+        {
             self.hub.catch_up(&self.store);
+            self.hub.step(&self.store);
+            self.encode();
         }
         let stats = self.hub.stats();
         assert_eq!((stats.slow_watchers, stats.pending_responses), (0, 0));
@@ -249,20 +289,21 @@ impl World {
         self.streams
             .iter()
             .for_each(|(stream, _)| self.hub.close(*stream));
+        while self.hub.is_busy() {
+            self.hub.step(&self.store);
+        }
         assert_eq!(self.hub.stats().watchers, 0);
     }
 
-    /// Returns whether there was nothing to read.
+    /// Returns whether no stream was ready.
     fn drain(&mut self) -> bool {
-        let before = self.hub.stats().pending_responses;
-        for ready in self.hub.take_ready() {
-            if let Some(n) = self.streams.iter().position(|(stream, _)| *stream == ready) {
+        let all = self.hub.take_ready();
+        for ready in &all {
+            if let Some(n) = self.streams.iter().position(|(stream, _)| stream == ready) {
                 self.poll(n, usize::MAX);
             }
         }
-        // Streams that were only partly polled before are not in the list again.
-        (0..self.streams.len()).for_each(|n| self.poll(n, usize::MAX));
-        before == 0
+        all.is_empty()
     }
 }
 
@@ -295,7 +336,25 @@ proptest! {
         (limits, read_max) in limits(),
         ops in prop::collection::vec(op(), 0..150),
     ) {
-        let mut world = World::new(limits, read_max);
+        let mut world = World::new(limits, read_max, Pace::UNLIMITED);
+        for op in ops {
+            world.step(op);
+            assert!(!world.hub.is_busy() && !world.hub.needs_encoding());
+        }
+        world.finish();
+    }
+
+    /// covers: P-W-01 to P-W-10
+    #[test]
+    fn agrees_with_the_model_wherever_its_steps_end(
+        (limits, read_max) in limits(),
+        step in prop_oneof![1..60usize, 1..2000usize, 1..20_000usize],
+        unsent_bytes_max in 0..1000usize,
+        inbox_bytes_max in 0..20_000usize,
+        ops in prop::collection::vec(paced_op(), 0..200),
+    ) {
+        let pace = Pace { step, inbox_bytes_max, unsent_bytes_max, dispose: drop };
+        let mut world = World::new(limits, read_max, pace);
         for op in ops {
             world.step(op);
         }
