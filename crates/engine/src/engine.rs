@@ -28,11 +28,12 @@ use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::ResponseHeader;
 use ferrod_recovery::RecoveryState;
 use ferrod_replica::{
-    CompletionQueue, ConfChanges, Lessor, PendingRequests, ReadIndexBatcher, count_operations,
+    CompletionQueue, ConfChanges, Lessor, PendingRequests, ReadIndexBatcher, ReadIndexResult,
+    count_operations,
 };
 use ferrod_requests::{Peers, RequestError};
 use ferrod_store::{ClusterView, SharedLeases};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 
 pub use flush::{FlushLoop, flush_bytes_range};
 pub use leases::{ForwardedRenewal, RenewalQueue, forward_renewals};
@@ -234,9 +235,17 @@ impl Engine {
         if self.node.skips_read_index() {
             return Ok(());
         }
+        let passed = self.read_index.join(&self.node, completions);
+        self.await_read_index(passed, timeout).await
+    }
+
+    async fn await_read_index(
+        &self,
+        passed: oneshot::Receiver<ReadIndexResult>,
+        timeout: Option<Duration>,
+    ) -> Result<(), RequestError> {
         let longest = self.limits.request_timeout;
         let timeout = timeout.map_or(longest, |timeout| timeout.min(longest));
-        let passed = self.read_index.join(&self.node, completions);
         match tokio::time::timeout(timeout, passed).await {
             Ok(Ok(Ok(()))) => Ok(()),
             Ok(Ok(Err(ReadFailure::LeaderChanged))) => Err(ApiError::LeaderChanged.into()),

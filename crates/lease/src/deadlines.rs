@@ -325,13 +325,17 @@ impl Deadlines {
 
     /// Returns all leases, with the soonest deadline first. This sorts all of them.
     pub fn by_deadline(&self) -> Vec<LeaseId> {
-        let mut leases: Vec<_> = self
-            .leases
-            .iter()
-            .map(|(id, lease)| (lease.at, *id))
-            .collect();
+        let mut leases = self.unsorted();
         leases.sort_unstable();
         leases.into_iter().map(|(_, id)| id).collect()
+    }
+
+    /// Returns all leases with their deadlines, in no order.
+    pub fn unsorted(&self) -> Vec<(Duration, LeaseId)> {
+        self.leases
+            .iter()
+            .map(|(id, lease)| (lease.at, *id))
+            .collect()
     }
 
     /// Returns the number of known leases.

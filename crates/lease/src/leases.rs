@@ -155,10 +155,19 @@ impl Leases {
     /// # Errors
     /// [`Error::NotFound`] if there is no such lease.
     pub fn revoke(&mut self, id: LeaseId) -> Result<Vec<Bytes>, Error> {
+        Ok(self.remove(id)?.keys_from(b"").collect())
+    }
+
+    /// As [`Leases::revoke`], for a caller that holds a lock, and lists the keys without it.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if there is no such lease.
+    pub fn remove(&mut self, id: LeaseId) -> Result<Lease, Error> {
         let lease = self.leases.remove(&id).ok_or(Error::NotFound(id))?;
-        let keys: Vec<Bytes> = lease.keys_from(b"").collect();
-        keys.iter().for_each(|key| self.unmap(key));
-        Ok(keys)
+        if self.by_key.0.get().is_some() {
+            lease.keys_from(b"").for_each(|key| self.unmap(&key));
+        }
+        Ok(lease)
     }
 
     /// Attaches a key that has no other lease to the lease `id`.

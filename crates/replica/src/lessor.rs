@@ -4,6 +4,8 @@
 //! gives each lease its full time again, or the remaining time that was recorded last. When it
 //! loses the leadership, it drops all deadlines immediately.
 
+mod unapplied;
+
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -11,12 +13,14 @@ use ferrod_env::{Clock, Mutant, mutated};
 use ferrod_lease::{
     Checkpoint, CheckpointId, Deadlines, ExpiryOptions, Grant, LeaseId, Renewal, Ttl, dated,
 };
-use ferrod_node::{Role, SoftState, Term};
+use ferrod_node::{Entry, EntryKind, LogIndex, Role, SoftState, Term};
+use ferrod_store::internal::granted_or_revoked;
 use ferrod_store::{ApplyResult, Effect, SharedLeases};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::lease_ends::LeaseEnds;
+use unapplied::UnappliedEntries;
 
 /// Number of leases that a new leader loads at a time.
 const LOAD_SLICE: usize = 10_000;
@@ -48,6 +52,7 @@ pub struct Lessor {
     /// Tells the time of day for dated leases.
     clock: Option<Arc<dyn Clock>>,
     ends: Mutex<LeaseEnds>,
+    unapplied: Mutex<UnappliedEntries>,
 }
 
 /// Whether this member leads, and has deadlines.
@@ -82,6 +87,7 @@ impl Lessor {
             revoked: Notify::new(),
             clock: None,
             ends: Mutex::default(),
+            unapplied: Mutex::default(),
         }
     }
 
@@ -128,6 +134,30 @@ impl Lessor {
     /// ended lately, while this member ran.
     pub fn has_ended_at(&self, id: LeaseId, revision: i64) -> Option<bool> {
         self.ends.lock().was_at(id, revision)
+    }
+
+    /// This member leads, and appends these entries to its log.
+    pub(crate) fn appending(&self, entries: &[Entry]) {
+        for entry in entries
+            .iter()
+            .filter(|entry| entry.kind == EntryKind::Normal)
+        {
+            if let Some(id) = granted_or_revoked(&entry.payload) {
+                self.unapplied.lock().push(id, entry.index);
+            }
+        }
+    }
+
+    /// The view has all entries up to this one.
+    pub(crate) fn published(&self, index: LogIndex) {
+        self.unapplied.lock().forget_up_to(index);
+    }
+
+    /// The last entry of this leader's term up to `committed` that may grant or revoke a lease, if
+    /// it is not published yet.
+    #[doc(hidden)]
+    pub fn unapplied_entry(&self, id: LeaseId, committed: LogIndex) -> Option<LogIndex> {
+        self.unapplied.lock().last(id, committed)
     }
 
     /// Reports the leader. Call this in order with the entries.
@@ -299,16 +329,25 @@ impl Lessor {
 
     /// All leases by their deadline, if this member leads.
     pub fn by_deadline(&self) -> Option<Vec<LeaseId>> {
-        let LeaderPhase::Leading {
-            deadlines, load, ..
-        } = &mut *self.phase.lock()
-        else {
-            return None;
+        let mut phase = self.phase.lock();
+        let mut all = loop {
+            match &mut *phase {
+                LeaderPhase::Leading {
+                    deadlines,
+                    load: Load::Complete,
+                    ..
+                } => break deadlines.unsorted(),
+                LeaderPhase::Leading {
+                    deadlines, load, ..
+                } => self.load_slice(deadlines, load),
+                LeaderPhase::Following | LeaderPhase::Elected(_) => return None,
+            }
+            // Renewals need the lock too.
+            MutexGuard::bump(&mut phase);
         };
-        while !matches!(load, Load::Complete) {
-            self.load_slice(deadlines, load);
-        }
-        Some(deadlines.by_deadline())
+        drop(phase);
+        all.sort_unstable();
+        Some(all.into_iter().map(|(_, id)| id).collect())
     }
 
     /// Expired leases, with the term in which this member may revoke them. Loads the next leases

@@ -53,6 +53,8 @@ struct PendingRead {
     sender: oneshot::Sender<ReadIndexResult>,
     /// The completion queue of its runtime; `None` to wake the reader directly.
     completions: Option<Arc<CompletionQueue>>,
+    /// Whether it waits until its index is applied, and not only until that is confirmed.
+    needs_apply: bool,
 }
 
 const SWEEP_MIN: usize = 1024;
@@ -79,10 +81,27 @@ impl ReadIndexBatcher {
         node: &NodeHandle,
         completions: Option<&Arc<CompletionQueue>>,
     ) -> oneshot::Receiver<ReadIndexResult> {
+        self.add(node, completions, true)
+    }
+
+    /// As [`ReadIndexBatcher::join`], but the result comes as soon as a majority has confirmed the
+    /// leader, however many entries wait to be applied.
+    #[doc(hidden)]
+    pub fn confirm(self: &Arc<Self>, node: &NodeHandle) -> oneshot::Receiver<ReadIndexResult> {
+        self.add(node, None, false)
+    }
+
+    fn add(
+        self: &Arc<Self>,
+        node: &NodeHandle,
+        completions: Option<&Arc<CompletionQueue>>,
+        needs_apply: bool,
+    ) -> oneshot::Receiver<ReadIndexResult> {
         let (sender, receiver) = oneshot::channel();
         let read = PendingRead {
             sender,
             completions: completions.cloned(),
+            needs_apply,
         };
         let mut waiting = self.waiting.lock();
         waiting.sweep();
@@ -112,12 +131,20 @@ impl ReadIndexBatcher {
     /// Waits until the view contains everything of which the caller may have seen a part, such as
     /// the removal of a lease.
     pub async fn see_all(&self) {
+        self.see(LogIndex(self.applying.load(Ordering::SeqCst)))
+            .await;
+    }
+
+    /// Waits until the view contains this entry.
+    #[doc(hidden)]
+    pub async fn see(&self, index: LogIndex) {
         let (sender, receiver) = oneshot::channel();
         let read = PendingRead {
             sender,
             completions: None,
+            needs_apply: true,
         };
-        self.await_apply(self.applying.load(Ordering::SeqCst), vec![read]);
+        self.await_apply(index.0, vec![read]);
         // The channel is closed if the member stops, and then no view is needed.
         let _stopped = receiver.await;
     }
@@ -169,9 +196,13 @@ impl ReadIndexBatcher {
         }
     }
 
-    fn await_apply(&self, index: u64, reads: Vec<PendingRead>) {
+    fn await_apply(&self, index: u64, mut reads: Vec<PendingRead>) {
         if self.applied() >= index {
             return settle(reads, Ok(()));
+        }
+        settle(reads.extract_if(.., |read| !read.needs_apply), Ok(()));
+        if reads.is_empty() {
+            return;
         }
         let mut waiting = self.waiting.lock();
         waiting.applying += reads.len();
@@ -221,6 +252,7 @@ fn settle(reads: impl IntoIterator<Item = PendingRead>, result: ReadIndexResult)
     for PendingRead {
         sender,
         completions,
+        ..
     } in reads
     {
         let Some(completions) = completions else {
@@ -258,6 +290,7 @@ mod tests {
             let read = PendingRead {
                 sender,
                 completions: None,
+                needs_apply: true,
             };
             waiting.for_apply.entry(index / 7).or_default().push(read);
             waiting.applying += 1;

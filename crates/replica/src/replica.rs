@@ -6,6 +6,7 @@
 
 mod install;
 mod keeping;
+mod monitor;
 mod quota;
 mod slow_entry;
 #[cfg(test)]
@@ -22,6 +23,7 @@ use ferrod_env::Clock;
 use ferrod_gotext::GoDuration;
 use ferrod_metrics::LeaderChange;
 use ferrod_mvcc::{Changes, EntryId};
+use ferrod_node::internal::Monitor;
 use ferrod_node::{
     AppliedChange, BoxError, ClusterId, CommittedChange, Entry, EntryKind, LogIndex, MemberId,
     Role, SnapshotMeta, SoftState, StateMachine, Term,
@@ -35,6 +37,7 @@ use ferrod_store::{
 };
 use ferrod_watch::EventBatch;
 
+use monitor::ReplicaMonitor;
 pub use quota::StorageQuota;
 
 use crate::conf_changes::{log, to_member_change, with_own_limit};
@@ -91,6 +94,7 @@ pub struct Replica {
     /// Limit of the number of learners, for entries that contain none.
     learners_max: usize,
     applied_log: Option<Arc<AppliedLog>>,
+    monitor: Arc<ReplicaMonitor>,
 }
 
 impl StateMachine for Replica {
@@ -164,6 +168,10 @@ impl StateMachine for Replica {
         Ok(())
     }
 
+    fn monitor(&self) -> Option<Arc<dyn Monitor>> {
+        Some(self.monitor.clone())
+    }
+
     fn idle(&mut self) -> bool {
         self.maintain()
     }
@@ -190,6 +198,8 @@ const CHANGES_PER_TRIM: usize = 64;
 /// A step ends when it has written this many bytes of rows, so that the next one waits for the
 /// flusher. The size of the entries says little: a put with `ignore_value` writes a whole value.
 const STEP_BYTES_MAX: usize = 16 << 20;
+/// It also ends after this time, so that no response waits for many slow entries behind it.
+const STEP_TIME: Duration = Duration::from_millis(10);
 
 /// Why an entry could not be applied.
 #[derive(Debug, thiserror::Error)]
@@ -218,6 +228,7 @@ impl Replica {
     #[must_use]
     pub fn new(parts: ReplicaParts) -> Replica {
         Replica {
+            monitor: Arc::new(ReplicaMonitor::new(parts.lessor.clone())),
             parts,
             leader: MemberId::NONE,
             indexing: None,
@@ -353,9 +364,12 @@ impl Replica {
         };
         let mut since = self.parts.clock.now();
         let mut last = self.parts.store.applied();
+        let deadline = since + STEP_TIME;
         while batch.written_bytes < STEP_BYTES_MAX
+            && since < deadline
             && let Some(entry) = entries.next()
         {
+            self.monitor.begins_entry();
             last = successor(last, entry.index, entry.term);
             let level = self.parts.store.level();
             if entry.payload.is_empty() {
@@ -368,6 +382,7 @@ impl Replica {
             self.keep(&entry, level, &mut batch);
         }
         self.publish(last, batch);
+        self.monitor.rests();
         Ok(())
     }
 
@@ -466,6 +481,7 @@ impl Replica {
             self.parts.completion_queues[slot]
                 .push(|completions| completions.requests.extend(requests));
         }
+        self.parts.lessor.published(LogIndex(applied.index));
         self.parts.read_index.reached(applied.index);
         self.trim(batch_changes);
     }

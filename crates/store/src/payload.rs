@@ -4,9 +4,11 @@ mod lenient;
 mod v2;
 
 use bytes::Bytes;
+use ferrod_lease::LeaseId;
 use ferrod_proto::etcdserverpb::InternalRaftRequest;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::nested::{decode_entry, has_unknown_request};
+use prost::encoding::{DecodeContext, decode_key, skip_field};
 
 use crate::{Error, names};
 
@@ -25,6 +27,26 @@ pub(crate) fn decode(payload: &Bytes) -> Result<InternalRaftRequest, Error> {
     };
     check_kind(payload)?;
     Ok(entry)
+}
+
+/// The lease that an entry grants or revokes, unless it is refused. Other entries are not decoded.
+pub fn granted_or_revoked(payload: &Bytes) -> Option<LeaseId> {
+    const GRANT: u32 = 8;
+    const REVOKE: u32 = 9;
+    let mut rest = &payload[..];
+    while let Ok((tag, wire_type)) = decode_key(&mut rest)
+        && ![GRANT, REVOKE].contains(&tag)
+        && skip_field(wire_type, tag, &mut rest, DecodeContext::default()).is_ok()
+    {
+        if rest.is_empty() {
+            return None;
+        }
+    }
+    match decode(payload).ok()?.request? {
+        Request::LeaseGrant(grant) => Some(LeaseId(grant.id)),
+        Request::LeaseRevoke(revoke) => Some(LeaseId(revoke.id)),
+        _ => None,
+    }
 }
 
 /// Whether a name in an entry could be taken for one that is not UTF-8.

@@ -1,13 +1,14 @@
 //! Leases in a cluster: only the leader renews them, but clients may send renewals to any member.
 //!
-//! The leader renews first, and then lets a quorum confirm its leadership. If it still leads the
-//! same term then, it was the leader at the time of the renewal, even if this process was stopped
-//! in between. A follower collects the renewals of its clients, and sends them to the leader
+//! A follower collects the renewals of its clients, and sends them to the leader
 //! together, unless that runs etcd.
+
+mod renewal;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrod_env::steps;
 use ferrod_lease::{Checkpoint, CheckpointId, LeaseId, dated};
 use ferrod_node::{MemberId, Role, Term};
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
@@ -32,7 +33,11 @@ const RECORDS_MAX: usize = 1000;
 const WAITING_MAX: usize = 64 << 10;
 /// Pause before the next attempt to find the leader.
 const PAUSE: Duration = Duration::from_millis(50);
-/// Represents a lease that has expired and is not revoked yet.
+/// How long the renewals of a follower wait for the grant or revocation of one of their leases.
+const BATCH_PATIENCE: Duration = Duration::from_millis(20);
+/// Listing a lease or one of its keys is as much work as converting so many bytes.
+const ITEM_BYTES: usize = 128;
+/// Represents a lease for which the follower must ask again, usually because it is about to be revoked.
 const EXPIRED: i64 = -1;
 
 /// A renewal for the leader.
@@ -89,7 +94,10 @@ impl Engine {
             loop {
                 let change = self.lessor.change();
                 let renewed = match self.lease_leader() {
-                    LeaseLeader::This => self.renew_here(&[id]).await.map(|renewed| renewed[0]),
+                    LeaseLeader::This => self
+                        .renew_here(&[id], Duration::MAX)
+                        .await
+                        .map(|renewed| renewed[0]),
                     LeaseLeader::Peer(leader) => self.forward(leader, id).await,
                     LeaseLeader::Unknown => Err(ApiError::NoLeader.into()),
                 };
@@ -184,68 +192,6 @@ impl Engine {
                 .await?;
         }
         Ok(())
-    }
-
-    /// Renews leases if this member leads, and returns one result for each. A quorum has confirmed
-    /// the leadership by then.
-    ///
-    /// # Errors
-    /// If the leadership could not be confirmed.
-    pub(crate) async fn renew_here(
-        &self,
-        ids: &[LeaseId],
-    ) -> Result<Vec<KeepAliveResult>, RequestError> {
-        let Some(term) = self.lessor.leading() else {
-            return Ok(vec![KeepAliveResult::NotLeader; ids.len()]);
-        };
-        let mut recorded = Vec::new();
-        let mut renew = |id: &LeaseId| {
-            let (renewed, recording) = self.lessor.renew(*id, self.clock.now());
-            recorded.extend(recording.map(|recording| (*id, recording)));
-            renewed
-        };
-        let mut renewed: Vec<_> = ids.iter().map(&mut renew).collect();
-        self.barrier(None).await?;
-        // The grant of an unknown lease may have been committed by another member, and not applied
-        // here before.
-        let mut again = false;
-        for (id, renewed) in ids.iter().zip(&mut renewed) {
-            if *renewed == KeepAliveResult::Unknown {
-                *renewed = renew(id);
-                again |= matches!(renewed, KeepAliveResult::Renewed(_));
-            }
-        }
-        if again {
-            self.barrier(None).await?;
-        }
-        self.clear_records(term, &recorded).await?;
-        self.forget_revoked(ids, &mut renewed);
-        if renewed.contains(&KeepAliveResult::Unknown) {
-            // A lease disappears a moment before its keys, see `time_to_live_here`.
-            self.read_index.see_all().await;
-        }
-        if self.lessor.leading() != Some(term) {
-            return Ok(vec![KeepAliveResult::NotLeader; ids.len()]);
-        }
-        let count = renewed
-            .iter()
-            .filter(|r| matches!(r, KeepAliveResult::Renewed(_)));
-        self.metrics
-            .lease
-            .renewed_total
-            .inc_by(count.count() as u64);
-        Ok(renewed)
-    }
-
-    /// Corrects the results of leases whose revocation was applied meanwhile. Another member may
-    /// have applied it before, so the client may know that the lease is gone.
-    fn forget_revoked(&self, ids: &[LeaseId], renewed: &mut [KeepAliveResult]) {
-        let leases = self.leases.read();
-        for (id, renewed) in ids.iter().zip(renewed) {
-            if matches!(renewed, KeepAliveResult::Renewed(_)) && leases.get(*id).is_none() {
-                *renewed = KeepAliveResult::Unknown;
-            }
-        }
     }
 
     /// Clears the recorded remaining time of renewed leases, so that a new leader gives them their
@@ -344,7 +290,7 @@ impl Engine {
     ) -> Result<Option<RemainingTtl>, RequestError> {
         let term = self.lessor.leading().ok_or(ApiError::LeaderChanged)?;
         self.barrier(None).await?;
-        let found = self.remaining_ttl(id, keys);
+        let found = self.remaining_ttl(id, keys).await?;
         if found.is_none() {
             // A lease disappears when its end is applied, and its keys a moment later, when the
             // batch is published. A caller that learns of the end must not find the keys any more.
@@ -358,19 +304,45 @@ impl Engine {
     }
 
     /// The applied state of a lease, with its remaining time if this member leads.
-    fn remaining_ttl(&self, id: LeaseId, keys: bool) -> Option<RemainingTtl> {
-        let seconds = self.lessor.remaining(id, self.clock.now())?;
-        let leases = self.leases.read();
-        let lease = leases.get(id)?;
-        Some(RemainingTtl {
-            seconds,
-            granted: self.lessor.ttl_of(id, lease.ttl()).seconds(),
-            keys: if keys {
-                lease.keys_from(b"").collect()
-            } else {
-                Vec::new()
-            },
+    async fn remaining_ttl(
+        &self,
+        id: LeaseId,
+        keys: bool,
+    ) -> Result<Option<RemainingTtl>, RequestError> {
+        let (lessor, leases, clock) =
+            (self.lessor.clone(), self.leases.clone(), self.clock.clone());
+        let work = if keys { self.work_of_keys(id) } else { 0 };
+        let found = steps::compute(work, move || {
+            let seconds = lessor.remaining(id, clock.now())?;
+            // Copying the packed keys holds the lock much shorter than listing them.
+            let (ttl, copy) = leases
+                .read()
+                .get(id)
+                .map(|lease| (lease.ttl(), keys.then(|| lease.clone())))?;
+            Some(RemainingTtl {
+                seconds,
+                granted: lessor.ttl_of(id, ttl).seconds(),
+                keys: copy.iter().flat_map(|lease| lease.keys_from(b"")).collect(),
+            })
+        });
+        Ok(found.await.ok_or(ApiError::Stopped)?)
+    }
+
+    /// Estimates the work of listing the keys of a lease, in bytes, from the first few.
+    #[doc(hidden)]
+    pub fn work_of_keys(&self, id: LeaseId) -> usize {
+        self.leases.read().get(id).map_or(0, |lease| {
+            let longest = lease.keys_from(b"").take(4).map(|key| key.len()).max();
+            lease
+                .key_count()
+                .saturating_mul(ITEM_BYTES + longest.unwrap_or(0))
         })
+    }
+
+    /// The same for a list of all leases.
+    #[doc(hidden)]
+    pub fn work_of_leases(&self) -> usize {
+        self.leases.read().len().saturating_mul(ITEM_BYTES)
     }
 
     async fn time_to_live_of_leader(
@@ -400,7 +372,7 @@ impl Engine {
     ) -> Result<PeerResponse, RequestError> {
         let ids: Vec<_> = wanted.leases.into_iter().map(LeaseId).collect();
         let mut ttls = Vec::with_capacity(ids.len());
-        for renewed in self.renew_here(&ids).await? {
+        for renewed in self.renew_here(&ids, BATCH_PATIENCE).await? {
             ttls.push(match renewed {
                 KeepAliveResult::Renewed(ttl) => ttl,
                 KeepAliveResult::Unknown => 0,

@@ -130,18 +130,24 @@ impl Engine {
 
     /// The dated leases of keys that are about to be written.
     pub fn dated_leases_of(&self, written: &[WrittenKeys]) -> BTreeSet<LeaseId> {
-        let (view, leases) = (self.views.load(), self.leases.read());
+        const SLICE: usize = 1024;
         let mut found = BTreeSet::new();
         for written in written {
             match written {
-                WrittenKeys::One(key) => found.extend([LeaseId(view.lease(key))]),
+                WrittenKeys::One(key) => found.extend([LeaseId(self.views.load().lease(key))]),
                 WrittenKeys::Prefix(prefix) => {
-                    let dated = leases.iter().filter(|(id, _)| dated::is_dated(*id));
-                    let below = dated.filter(|(_, lease)| {
-                        let first = lease.keys_from(prefix).next();
-                        first.is_some_and(|key| key.starts_with(prefix))
-                    });
-                    found.extend(below.map(|(id, _)| id));
+                    let ids = Vec::from_iter(self.leases.read().iter().map(|(id, _)| id));
+                    // Once a write waits for the lock, all readers do.
+                    for slice in ids.chunks(SLICE) {
+                        let leases = self.leases.read();
+                        let dated = slice.iter().filter(|id| dated::is_dated(**id));
+                        found.extend(dated.filter(|id| {
+                            let first = leases
+                                .get(**id)
+                                .and_then(|lease| lease.keys_from(prefix).next());
+                            first.is_some_and(|key| key.starts_with(prefix))
+                        }));
+                    }
                 }
             }
         }

@@ -2,13 +2,14 @@
 
 use ferrod_auth::FoundToken;
 use ferrod_env::RealClock;
+use ferrod_lease::LeaseId;
 use ferrod_metrics::{Metrics, MetricsOptions};
 use ferrod_mvcc::KeySpaceOptions;
 use ferrod_mvcc::backend::Memory;
 use ferrod_node::EntryKind;
 use ferrod_proto::etcdserverpb::{
     AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest, InternalAuthenticateRequest,
-    InternalRaftRequest,
+    InternalRaftRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest,
 };
 use ferrod_store::{ClusterLevel, Member};
 use prost::Message;
@@ -45,6 +46,73 @@ fn replica(level: ClusterLevel) -> Replica {
         clock: Arc::new(RealClock::new()),
         metrics,
     })
+}
+
+fn entry((id, request): (u64, Request)) -> Entry {
+    let request = InternalRaftRequest {
+        id,
+        header: None,
+        request: Some(request),
+    };
+    Entry {
+        index: LogIndex(id),
+        term: Term(1),
+        kind: EntryKind::Normal,
+        payload: request.encode_to_vec().into(),
+    }
+}
+
+fn grant(id: i64) -> Request {
+    Request::LeaseGrant(LeaseGrantRequest { id, ttl: 60 })
+}
+
+/// covers: P-L-04
+#[test]
+fn a_leader_knows_the_unapplied_entries_of_each_lease() {
+    let mut replica = replica(ClusterLevel::ETCD_PEERS);
+    let (monitor, lessor) = (replica.monitor().unwrap(), replica.parts.lessor.clone());
+    let awaited = |id, committed| {
+        lessor
+            .unapplied_entry(LeaseId(id), LogIndex(committed))
+            .map_or(0, |index| index.0)
+    };
+    let put = Request::Put(PutRequest {
+        key: "key".into(),
+        lease: 7,
+        ..PutRequest::default()
+    });
+    let revoke = Request::LeaseRevoke(LeaseRevokeRequest { id: 7 });
+    let mut entries: Vec<_> = (1..).zip([grant(7), put, revoke]).map(entry).collect();
+    monitor.appending(&[entry((2, grant(8)))]);
+    monitor.appending(&entries);
+    assert_eq!(awaited(8, 3), 0, "it was overwritten");
+    assert_eq!([awaited(7, 2), awaited(7, 3)], [1, 3]);
+    replica.apply(vec![entries.remove(0)]).unwrap();
+    assert_eq!([awaited(7, 2), awaited(7, 3)], [0, 3]);
+    replica.apply(entries).unwrap();
+    assert_eq!(awaited(7, 3), 0);
+    assert_eq!(
+        (monitor.entries_begun(), monitor.processor_time()),
+        (3, None)
+    );
+}
+
+#[test]
+fn a_slow_entry_is_published_before_the_next_begins() {
+    struct Racing(std::sync::atomic::AtomicU32);
+    impl Clock for Racing {
+        fn now(&self) -> Duration {
+            STEP_TIME * self.0.fetch_add(1, Ordering::Relaxed)
+        }
+        fn wall(&self) -> std::time::SystemTime {
+            UNIX_EPOCH
+        }
+    }
+    let mut replica = replica(ClusterLevel::ETCD_PEERS);
+    replica.parts.clock = Arc::new(Racing(0.into()));
+    let entries = vec![entry((1, grant(1))), entry((2, grant(2)))];
+    replica.apply_step(&mut entries.into_iter()).unwrap();
+    assert_eq!(replica.parts.store.applied().index, 1);
 }
 
 #[test]
@@ -92,18 +160,6 @@ fn a_token_in_etcds_form_names_the_entry_before_its_own() {
             simple_token: "abcdefghijklmnop".to_owned(),
         }),
     ];
-    let entry = |(id, request)| Entry {
-        index: LogIndex(id),
-        term: Term(1),
-        kind: EntryKind::Normal,
-        payload: InternalRaftRequest {
-            id,
-            header: None,
-            request: Some(request),
-        }
-        .encode_to_vec()
-        .into(),
-    };
     let pending = &replica.parts.pending_requests;
     let mut login = pending.insert(4, Arc::default(), Duration::MAX).unwrap();
     let entries = (1..).zip(requests).map(entry);

@@ -66,8 +66,8 @@ impl Store {
     ) -> Result<ApplyResult, Error> {
         let id = LeaseId(request.id);
         let ((), done) = self.write(Recipient::Waiting, |write| {
-            let keys = write.leases.write().revoke(id).map_err(lease_error)?;
-            for key in keys {
+            let lease = write.leases.write().remove(id).map_err(lease_error)?;
+            for key in lease.keys_from(b"") {
                 write.delete(KeyRange::Single(&key))?;
             }
             Ok(())

@@ -249,6 +249,8 @@ impl Write<'_> {
             let mut leases = self.leases.write();
             for (key, lease) in replaced {
                 leases.remove_key(&key, LeaseId(lease));
+                // Renewals and reads must not wait for a million keys.
+                parking_lot::RwLockWriteGuard::bump(&mut leases);
             }
         }
         Ok(deleted.count)
