@@ -5,8 +5,7 @@ mod requester;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use rpds::RedBlackTreeMapSync;
 
 use crate::key_set::KeySet;
 use crate::user::ROOT;
@@ -16,13 +15,13 @@ pub use requester::Requester;
 /// Users, roles, and whether authentication is enabled.
 ///
 /// It changes only by the entries of a log, so it is the same on every member. Cloning is cheap,
-/// because the clones share users and roles.
+/// because the clones share their maps, of which a change copies one path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuthState {
     is_enabled: bool,
     revision: u64,
-    users: BTreeMap<String, Arc<Account>>,
-    roles: BTreeMap<String, Arc<UserRole>>,
+    users: RedBlackTreeMapSync<String, Account>,
+    roles: RedBlackTreeMapSync<String, UserRole>,
 }
 
 /// A user with the rights that follow from the roles.
@@ -51,12 +50,11 @@ impl AuthState {
         users: impl IntoIterator<Item = (String, User)>,
         roles: impl IntoIterator<Item = (String, UserRole)>,
     ) -> AuthState {
-        let roles = roles.into_iter().map(|(name, role)| (name, Arc::new(role)));
         let mut state = AuthState {
             is_enabled,
             revision,
-            users: BTreeMap::new(),
-            roles: roles.collect(),
+            users: RedBlackTreeMapSync::default(),
+            roles: roles.into_iter().collect(),
         };
         for (name, user) in users {
             state.put_user(name, user);
@@ -90,7 +88,7 @@ impl AuthState {
     /// The role with this name.
     #[must_use]
     pub fn role(&self, name: &str) -> Option<&UserRole> {
-        self.roles.get(name).map(|role| &**role)
+        self.roles.get(name)
     }
 
     /// The names of all roles, in order.
@@ -156,7 +154,9 @@ impl AuthState {
         if self.is_enabled && name == ROOT {
             return Err(Error::InvalidManagement);
         }
-        self.users.remove(name).ok_or(Error::UserNotFound)?;
+        if !self.users.remove_mut(name) {
+            return Err(Error::UserNotFound);
+        }
         self.revision += 1;
         Ok(())
     }
@@ -235,7 +235,9 @@ impl AuthState {
         if self.is_enabled && name == ROOT {
             return Err(Error::InvalidManagement);
         }
-        self.roles.remove(name).ok_or(Error::RoleNotFound)?;
+        if !self.roles.remove_mut(name) {
+            return Err(Error::RoleNotFound);
+        }
         let holders = self.holders(name);
         for (holder, mut user) in holders.clone() {
             user.roles.remove(name);
@@ -319,7 +321,7 @@ impl AuthState {
     }
 
     fn change_role(&mut self, name: &str, role: UserRole) {
-        self.roles.insert(name.to_owned(), Arc::new(role));
+        self.roles.insert_mut(name.to_owned(), role);
         for (holder, user) in self.holders(name) {
             self.put_user(holder, user);
         }
@@ -329,7 +331,7 @@ impl AuthState {
     fn holders(&self, role: &str) -> Vec<(String, User)> {
         let holders = self.users.iter();
         let holders = holders.filter(|(_, account)| account.user.roles.contains(role));
-        let copy = |(name, account): (&String, &Arc<Account>)| (name.clone(), account.user.clone());
+        let copy = |(name, account): (&String, &Account)| (name.clone(), account.user.clone());
         holders.map(copy).collect()
     }
 
@@ -344,6 +346,6 @@ impl AuthState {
             writable: rights(KeyAccess::Write),
             user,
         };
-        self.users.insert(name, Arc::new(account));
+        self.users.insert_mut(name, account);
     }
 }

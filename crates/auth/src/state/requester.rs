@@ -21,7 +21,7 @@ impl<'s> Requester<'s> {
         Requester {
             state,
             info,
-            account: account.flatten().map(|account| &**account),
+            account: account.flatten(),
             covers: KeySet::covers,
         }
     }

@@ -377,3 +377,22 @@ fn a_user_without_a_password_never_gets_one() {
     assert_eq!(state.revision(), before + 1);
     assert_eq!(state.user("ann").unwrap().password, None);
 }
+
+#[test]
+fn a_change_copies_no_other_user_or_role() {
+    let mut state = AuthState::default();
+    for number in 0..100 {
+        state.add_user(&format!("a{number}"), None, true).unwrap();
+        state.add_role(&format!("a{number}")).unwrap();
+    }
+    // This also shows that the state keeps its auto traits.
+    let published = std::panic::catch_unwind(|| state.clone()).unwrap();
+    state.add_user("new", None, true).unwrap();
+    state.add_role("new").unwrap();
+    let users = published.user_names().zip(state.user_names());
+    let roles = published.role_names().zip(state.role_names());
+    let shared = users
+        .chain(roles)
+        .filter(|(old, new)| std::ptr::eq(*old, *new));
+    assert_eq!(shared.count(), 200);
+}
