@@ -15,6 +15,7 @@ use crate::limits::connection::ConnectionLimits;
 use crate::limits::long_reads::LongReads;
 use crate::limits::reads::Reads;
 use ferrod_engine::Engine;
+use ferrod_env::{RealClock, steps};
 
 /// How often a runtime releases its views of the backend.
 const UPKEEP_INTERVAL: Duration = Duration::from_millis(500);
@@ -56,6 +57,14 @@ impl Worker {
             callers,
             stopping,
         }
+    }
+
+    /// Lets the metrics show the longest step of the calling thread.
+    pub fn time_steps(&self) {
+        let (metrics, clock) = (self.engine.metrics.clone(), self.engine.clock.clone());
+        steps::report_long_steps(RealClock::new(), move |took| {
+            metrics.longest_step.observe(clock.now(), took)
+        });
     }
 
     /// The limits of a new connection from this address.
@@ -107,15 +116,25 @@ impl Worker {
         }
     }
 
-    /// Sends missed events to slow watchers, in steps, so that other tasks run in between. Never
-    /// returns.
+    /// Sends missed events to slow watchers, and continues long deliveries. Both happen in steps, so
+    /// that other tasks run in between. Never returns.
     pub async fn run_catch_up(self: Arc<Worker>) {
-        loop {
-            self.watch_streams.behind().await;
-            while self.watch_streams.catch_up_without_blocking().await {
+        let streams = &self.watch_streams;
+        let catching_up = async {
+            loop {
+                streams.behind().await;
+                streams.catch_up_without_blocking().await;
                 tokio::task::yield_now().await;
             }
-        }
+        };
+        let delivering = async {
+            loop {
+                streams.busy().await;
+                streams.step();
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::join!(catching_up, delivering);
     }
 
     /// Regularly releases the views of the backend, because each prevents that pages are reused,

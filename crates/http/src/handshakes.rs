@@ -8,6 +8,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrod_env::steps::{self, Work};
 use ferrod_tls::{ServerTls, check_resumed, describe};
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
@@ -77,6 +78,7 @@ impl Handshakes {
         // A silent client costs no more than a socket and a task.
         stream.readable().await?;
         let hello = LazyConfigAcceptor::new(Acceptor::default(), Eager::accepted(stream)).await?;
+        steps::turn(Work::Handshake).await;
         let config = match hello.io.has_hidden_name() {
             true => self.tls.config_for_hidden_name(&hello.client_hello()),
             false => self.tls.config_for(&hello.client_hello()),

@@ -3,6 +3,7 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
+use ferrod_env::steps::timed;
 use hyper::rt::Executor;
 use tokio::task::coop;
 
@@ -31,7 +32,7 @@ where
                 return;
             }
         }
-        tokio::spawn(future);
+        tokio::spawn(timed(future));
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use ferrod_config::version;
+use ferrod_env::steps::{self, Work};
 use ferrod_metrics::Metrics;
 use http::header::{CONTENT_ENCODING, VARY};
 use http::{HeaderValue, Method, Request, StatusCode};
@@ -118,6 +119,7 @@ impl<P: Probe> Pages<P> {
     async fn shared_page<B>(&self, page_set: PageSet, request: &Request<B>) -> Option<Reply> {
         let path = request.uri().path();
         if path == "/metrics" {
+            steps::turn(Work::Report).await;
             return Some(self.metrics_page(request));
         }
         let checks = RequestedChecks::from_path(path);

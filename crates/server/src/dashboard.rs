@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ferrod_env::steps::{self, Work};
 use ferrod_http::reply::{self, Reply};
 use ferrod_metrics::{SLOT_SECONDS, bucket_bounds};
 use ferrod_node::MemberId;
@@ -127,6 +128,7 @@ impl MemberReports {
         {
             return latest.json.clone();
         }
+        steps::turn(Work::Report).await;
         let cluster = engine.cluster.load();
         let entries = cluster.members.present.values().map(async |member| {
             let id = MemberId(member.id);

@@ -29,9 +29,6 @@ use ferrod_grpc::internal::reply::{self, ReplyBody};
 pub(crate) use origins::{ByDefault, Origins};
 pub(crate) use state::HttpState;
 
-/// More data are converted on another thread. This one takes a few milliseconds for as many bytes.
-const CONVERTED_BYTES_MAX: usize = 4 << 20;
-
 /// An HTTP interface.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Interface {
@@ -140,26 +137,6 @@ async fn convert<R: Send + 'static>(
     bytes: usize,
     conversion: impl FnOnce() -> R + Send + 'static,
 ) -> Result<R, Status> {
-    if bytes <= CONVERTED_BYTES_MAX {
-        return Ok(conversion());
-    }
-    let converted = tokio::task::spawn_blocking(conversion).await;
-    converted.map_err(|error| Status::internal(error.to_string()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn long_conversions_do_not_keep_the_thread_of_other_clients() {
-        let here = std::thread::current().id();
-        for (bytes, is_here) in [
-            (CONVERTED_BYTES_MAX, true),
-            (CONVERTED_BYTES_MAX + 1, false),
-        ] {
-            let thread = convert(bytes, || std::thread::current().id()).await;
-            assert_eq!(thread.unwrap() == here, is_here, "{bytes}");
-        }
-    }
+    let converted = ferrod_env::steps::compute(bytes, conversion).await;
+    converted.ok_or_else(|| Status::internal("the conversion has not ended"))
 }

@@ -250,6 +250,7 @@ impl Probe for MemberProbe {
 
         self.refresh_programs(server);
         self.outages.show();
+        metrics.longest_step.refresh(engine.clock.now());
         let alarms = engine.cluster.load().alarms.list(AlarmType::None as i32);
         let labels = alarms
             .iter()

@@ -33,7 +33,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     // Of `datadir` it uses only the names, which need none of the crates above.
     ("config", &["datadir", "gotext", "logging", "raftlog"]),
-    ("http", &["config", "logging", "metrics", "tls"]),
+    ("http", &["config", "env", "logging", "metrics", "tls"]),
     ("keys", &["proto"]),
     (
         "replica",

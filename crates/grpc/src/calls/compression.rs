@@ -1,6 +1,7 @@
 //! Compresses the responses of a call whose requests may be compressed, as Go's gRPC library does.
 
 use bytes::{Buf, Bytes, BytesMut};
+use ferrod_env::steps::{self, Work};
 use ferrod_framing::{GzipFrame, PREFIX_BYTES};
 use futures_util::stream;
 use http::{HeaderValue, Response};
@@ -12,6 +13,8 @@ use super::reply::ReplyBody;
 
 /// So many bytes are compressed before other tasks run, which takes a few milliseconds.
 const TURN_BYTES: usize = 128 << 10;
+/// A message of this size is compressed without waiting for a turn.
+const SHORT_BYTES: usize = 8 << 10;
 
 /// The same response, with each of its messages compressed by gzip.
 pub(super) fn compress(mut response: Response<ReplyBody>) -> Response<ReplyBody> {
@@ -51,6 +54,9 @@ impl Uncompressed {
         if left == 0 {
             return Some(Frame::data(prefix.freeze().into()));
         }
+        if whole > SHORT_BYTES {
+            steps::turn(Work::Conversion).await;
+        }
         let mut encoder = GzipFrame::default();
         while left > 0 {
             let part = match self.take(left.min(TURN_BYTES)).await {
@@ -59,8 +65,8 @@ impl Uncompressed {
             };
             encoder.push(&part);
             left -= part.len();
-            if left > 0 {
-                tokio::task::yield_now().await;
+            if left > 0 && part.len() > SHORT_BYTES {
+                steps::turn(Work::Conversion).await;
             }
         }
         let message = encoder.finish();

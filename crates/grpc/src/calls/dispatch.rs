@@ -442,8 +442,14 @@ async fn route(call: &Call, body: &mut RequestBody) -> Answered {
         Rpc::LeaseGrant => call.unary(body, lease::grant).await,
         Rpc::LeaseRevoke => call.unary(body, lease::revoke).await,
         Rpc::LeaseKeepAlive => lease::keep_alive(call.clone(), body).await,
-        Rpc::LeaseTimeToLive => call.unary(body, lease::time_to_live).await,
-        Rpc::LeaseLeases => call.unary(body, lease::leases).await,
+        Rpc::LeaseTimeToLive => {
+            let request = call.read(body).await?;
+            lease::time_to_live(call, request).boxed().await
+        }
+        Rpc::LeaseLeases => {
+            let request = call.read(body).await?;
+            lease::leases(call, request).boxed().await
+        }
         Rpc::MemberAdd => call.unary(body, cluster::member_add).await,
         Rpc::MemberRemove => call.unary(body, cluster::member_remove).await,
         Rpc::MemberUpdate => call.unary(body, cluster::member_update).await,

@@ -9,16 +9,19 @@ use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, Bytes, BytesMut};
-use ferrod_framing::{PREFIX_BYTES, take_frame};
+use ferrod_env::steps;
+use ferrod_framing::{PREFIX_BYTES, framed_len, take_frame};
 use ferrod_metrics::Rpc;
 use ferrod_proto::usage::{UsageReport, UsageRequest};
 use http::{HeaderMap, Response};
 use http_body::Body;
 use prost::Message;
 use tokio::sync::OnceCell;
+use tokio::task::coop;
 use tonic::Status;
 
 use super::dispatch::{self, Call, CallKind, CallOrigin};
+use super::pieces::Pieces;
 use super::reply::ReplyBody;
 use super::request_body::{FramedMessages, RequestBody};
 use crate::limits::connection::{ConnectionLimits, HeldPermits};
@@ -217,6 +220,8 @@ impl InProcessClient {
 /// The responses of a call.
 pub struct ResponseMessages {
     body: ReplyBody,
+    /// What is left of the current frame. It counts as unsent until the next one is needed.
+    rest: Pieces,
     received: BytesMut,
 }
 
@@ -226,6 +231,7 @@ impl ResponseMessages {
         check_status(response.headers())?;
         Ok(ResponseMessages {
             body: response.into_body(),
+            rest: Pieces::default(),
             received: BytesMut::new(),
         })
     }
@@ -244,19 +250,18 @@ impl ResponseMessages {
             if let Some(message) = self.take_message() {
                 return Poll::Ready(Ok(Some(message)));
             }
+            if self.rest.has_remaining() {
+                ready!(coop::poll_proceed(cx)).made_progress();
+                self.copy_piece();
+                continue;
+            }
+            self.rest = Pieces::default();
             let Some(frame) = ready!(Pin::new(&mut self.body).poll_frame(cx)) else {
                 return Poll::Ready(Ok(None));
             };
             let Ok(frame) = frame;
             match frame.into_data() {
-                Ok(mut pieces) => {
-                    while pieces.has_remaining() {
-                        let piece = pieces.chunk();
-                        self.received.extend_from_slice(piece);
-                        let len = piece.len();
-                        pieces.advance(len);
-                    }
-                }
+                Ok(pieces) => self.rest = pieces,
                 Err(frame) => {
                     if let Ok(trailers) = frame.into_trailers() {
                         check_status(&trailers)?;
@@ -264,6 +269,17 @@ impl ResponseMessages {
                 }
             }
         }
+    }
+
+    fn copy_piece(&mut self) {
+        if let Ok(Some(whole)) = framed_len(&self.received, usize::MAX) {
+            // A buffer that grows copies all that it has.
+            self.received.reserve(whole - self.received.len());
+        }
+        let len = self.rest.chunk().len().min(steps::STEP_BYTES);
+        self.received.extend_from_slice(&self.rest.chunk()[..len]);
+        self.rest.advance(len);
+        steps::spend(len);
     }
 
     fn take_message(&mut self) -> Option<Bytes> {
@@ -287,10 +303,25 @@ mod tests {
     use ferrod_proto::etcdserverpb::RangeRequest;
     use futures_util::stream;
 
-    use super::super::pieces::Pieces;
     use super::super::status;
     use super::*;
     use crate::calls::reply;
+
+    #[tokio::test]
+    async fn a_long_response_is_copied_in_steps() {
+        let long = RangeRequest {
+            key: vec![7; 8 * steps::STEP_BYTES].into(),
+            ..RangeRequest::default()
+        };
+        let mut messages = ResponseMessages::new(reply::message(&long).unwrap()).unwrap();
+        let mut polls = 0;
+        let next = poll_fn(|cx| {
+            polls += 1;
+            messages.poll_next(cx)
+        });
+        assert!(RangeRequest::decode(next.await.unwrap().unwrap()).unwrap() == long);
+        assert_eq!(polls, 9);
+    }
 
     #[tokio::test]
     async fn the_error_of_a_call_without_a_response_is_returned() {

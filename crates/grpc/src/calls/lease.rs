@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use ferrod_auth::KeyAccess;
+use ferrod_env::steps;
 use ferrod_lease::LeaseId;
 use ferrod_metrics::{StreamApi, StreamFailure};
 use ferrod_proto::ApiError;
@@ -30,6 +31,8 @@ use super::pieces::Pieces;
 use super::reply::{self, ReplyBody};
 use super::request_body::RequestBody;
 use super::status;
+use crate::limits::connection::HeldPermits;
+use crate::limits::unsent::Headroom;
 use ferrod_engine::Engine;
 
 pub(super) async fn grant(
@@ -59,68 +62,96 @@ pub(super) async fn revoke(
 pub(super) async fn time_to_live(
     call: &Call,
     request: LeaseTimeToLiveRequest,
-) -> Result<LeaseTimeToLiveResponse, Status> {
-    let engine = &call.worker.engine;
+) -> Result<Response<ReplyBody>, Status> {
+    let engine = call.worker.engine.clone();
     let id = LeaseId(request.id);
+    let work = if request.keys {
+        engine.work_of_keys(id)
+    } else {
+        0
+    };
+    let _permit = admit_list(call, work).await;
     let found = engine.time_to_live(id, request.keys).await?;
-    if let Some(found) = &found
-        && request.keys
-    {
-        // The keys are checked as the leader has sent them. As in etcd, root may have any token.
-        let user = call.find_user().await?;
-        judge(engine, &user, |user| {
-            if user.check_root().is_ok() {
-                return Ok(());
-            }
-            let mut keys = found.keys.iter();
-            keys.try_for_each(|key| user.check_keys(KeyAccess::Read, key, b""))
-        })?;
-    }
-    let header = Some(engine.header(engine.views.load().revision()));
-    Ok(match found {
-        Some(found) => LeaseTimeToLiveResponse {
+    let user = match found.is_some() && request.keys {
+        true => Some(call.find_user().await?),
+        false => None,
+    };
+    let (ttl, granted_ttl, keys) = found.map_or((-1, 0, Vec::new()), |found| {
+        (found.seconds, found.granted, found.keys)
+    });
+    let responding = steps::compute(work.max(size_of_val(&keys[..])), move || {
+        if let Some(user) = &user {
+            // The keys are checked as the leader has sent them. As in etcd, root may have any token.
+            judge(&engine, user, |user| {
+                if user.check_root().is_ok() {
+                    return Ok(());
+                }
+                keys.iter()
+                    .try_for_each(|key| user.check_keys(KeyAccess::Read, key, b""))
+            })?;
+        }
+        let header = Some(engine.header(engine.views.load().revision()));
+        reply::message(&LeaseTimeToLiveResponse {
             header,
             id: id.0,
-            ttl: found.seconds,
-            granted_ttl: found.granted,
-            keys: found.keys,
-        },
-        None => LeaseTimeToLiveResponse {
-            header,
-            id: id.0,
-            ttl: -1,
-            ..LeaseTimeToLiveResponse::default()
-        },
-    })
+            ttl,
+            granted_ttl,
+            keys,
+        })
+    });
+    responding.await.ok_or_else(status::stopped)?
 }
 
 pub(super) async fn leases(
     call: &Call,
     _request: LeaseLeasesRequest,
-) -> Result<LeaseLeasesResponse, Status> {
-    let engine = &call.worker.engine;
-    let ids = engine
-        .lessor
-        .by_deadline()
-        .unwrap_or_else(|| engine.leases.read().iter().map(|(id, _)| id).collect());
+) -> Result<Response<ReplyBody>, Status> {
+    let engine = call.worker.engine.clone();
+    let work = engine.work_of_leases();
+    let _permit = admit_list(call, work).await;
+    let (lessor, leases) = (engine.lessor.clone(), engine.leases.clone());
+    let listing = steps::compute(work, move || {
+        let by_id = || leases.read().iter().map(|(id, _)| id).collect();
+        lessor.by_deadline().unwrap_or_else(by_id)
+    });
+    let ids = listing.await.ok_or_else(status::stopped)?;
     // The keys of a lease that is gone must be gone, too.
     engine.read_index.see_all().await;
     // Checked after the leases were read, so a right that was revoked before does not count.
     let user = call.find_user().await?;
-    judge(engine, &user, |user| {
-        // A user who may read everything needs no check of each key.
-        let reads_all = user.check_keys(KeyAccess::Read, b"\0", b"\0");
-        if user.check_root().or(reads_all).is_ok() {
-            return Ok(());
+    let responding = steps::compute(work, move || {
+        judge(&engine, &user, |user| {
+            // A user who may read everything needs no check of each key.
+            let reads_all = user.check_keys(KeyAccess::Read, b"\0", b"\0");
+            if user.check_root().or(reads_all).is_ok() {
+                return Ok(());
+            }
+            ids.iter().try_for_each(|id| {
+                authorize::attached_keys(user, &engine.leases.read(), *id, KeyAccess::Read)
+            })
+        })?;
+        reply::message(&LeaseLeasesResponse {
+            header: Some(engine.header(engine.views.load().revision())),
+            leases: ids.into_iter().map(|id| LeaseStatus { id: id.0 }).collect(),
+        })
+    });
+    responding.await.ok_or_else(status::stopped)?
+}
+
+/// Waits until a list of leases or keys may be built. Its memory counts only when it is whole, so a
+/// long one needs a permit.
+async fn admit_list(call: &Call, work: usize) -> Option<HeldPermits> {
+    let (limits, unsent) = (&call.limits, &call.limits.unsent_of_others);
+    loop {
+        unsent.room(Headroom::Little).await;
+        if work <= steps::LITTLE_BYTES {
+            return None;
         }
-        let leases = engine.leases.read();
-        ids.iter()
-            .try_for_each(|id| authorize::attached_keys(user, &leases, *id, KeyAccess::Read))
-    })?;
-    Ok(LeaseLeasesResponse {
-        header: Some(engine.header(engine.views.load().revision())),
-        leases: ids.into_iter().map(|id| LeaseStatus { id: id.0 }).collect(),
-    })
+        let permit = limits.lease_lists.acquire(1).await;
+        if unsent.has_room(Headroom::Little) {
+            return Some(permit);
+        }
+    }
 }
 
 /// Renews leases. One that has to wait does not delay the others of its stream: it may have

@@ -1,6 +1,7 @@
 //! Transactions with very many comparisons and operations. Decoded, they need up to a hundred times
 //! the memory of their message, so they are counted first, and only a few are decoded at a time.
 
+use ferrod_env::steps::{self, Work};
 use ferrod_proto::ApiError;
 use ferrod_proto::nested::TXN_DEPTH_MAX;
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
@@ -30,7 +31,9 @@ pub(super) async fn admit(call: &Call, elements: usize) -> Result<HeldPermits, S
         return Err(status::of(ApiError::TooManyOps));
     }
     let count = elements.min(TXN_ELEMENTS_MAX as usize) as u32;
-    Ok(call.limits.txn_elements.acquire(count).await)
+    let permits = call.limits.txn_elements.acquire(count).await;
+    steps::turn(Work::Conversion).await;
+    Ok(permits)
 }
 
 /// Counts comparisons and operations, as far as the decoder will get.

@@ -15,10 +15,12 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use ferrod_env::steps;
 use ferrod_framing::{Encoding, PREFIX_BYTES, framed_len};
 use ferrod_metrics::MethodMetrics;
 use http_body::Body;
 use prost::Message;
+use tokio::task::coop;
 use tonic::Status;
 
 use super::request_body::RequestBody;
@@ -145,7 +147,11 @@ impl<B: Body<Data = Bytes> + Unpin> Messages<B> {
         &mut self,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<M, Status>>> {
-        let message = match ready!(self.poll_bytes(cx)) {
+        // A client can send a million short messages at once.
+        let budget = ready!(coop::poll_proceed(cx));
+        let polled = ready!(self.poll_bytes(cx));
+        budget.made_progress();
+        let message = match polled {
             Ok(Some(message)) => message,
             Ok(None) => return Poll::Ready(None),
             Err(status) => return Poll::Ready(Some(Err(status))),
@@ -157,6 +163,7 @@ impl<B: Body<Data = Bytes> + Unpin> Messages<B> {
         loop {
             if let Some(framed) = self.take_framed()? {
                 let message = self.unpack(framed)?;
+                steps::spend(message.len());
                 if let Some(method) = &self.counted_by {
                     method.receive(message.len());
                 }

@@ -111,7 +111,7 @@ pub(super) fn mismatched() -> RequestError {
 
 /// A request that is applied by all members, and has one kind of response.
 pub(super) trait LogRequest {
-    type Response: prost::Message;
+    type Response: prost::Message + 'static;
 
     fn into_request(self) -> Request;
 

@@ -11,6 +11,11 @@ use http::{HeaderMap, HeaderValue};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use tonic::Status;
 
+/// The member stops before the call has ended.
+pub(super) fn stopped() -> Status {
+    of(ApiError::Stopped)
+}
+
 /// The status for an error of etcd's API.
 pub fn of(error: ApiError) -> Status {
     RequestError::from(error).into()

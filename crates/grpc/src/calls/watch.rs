@@ -68,6 +68,7 @@ pub(super) async fn watch(call: Call, body: RequestBody) -> Result<Response<Repl
         remote: limits.remote,
         credentials,
         user: None,
+        unjudged: None,
         judged_at: worker.engine.cluster.auth_version(),
         worker,
     };
@@ -102,6 +103,8 @@ struct WatchStream {
     user: Option<AuthInfo>,
     /// The state of users and roles when the rights of the watchers were last checked.
     judged_at: (bool, u64),
+    /// The first watcher that this check has not reached yet.
+    unjudged: Option<WatchId>,
 }
 
 impl Stream for WatchStream {
@@ -114,6 +117,11 @@ impl Stream for WatchStream {
         }
         if let Err(error) = this.judge_again() {
             return Poll::Ready(Some(Err(error)));
+        }
+        if this.unjudged.is_some() {
+            // No event may leave before all watchers are checked.
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
         }
         if let Err(error) = this.take_requests(cx) {
             return Poll::Ready(Some(Err(error)));
@@ -158,7 +166,7 @@ impl WatchStream {
         Ok(())
     }
 
-    /// Ends the watchers that the user may not have any more, if users or roles have changed.
+    /// Ends the next watchers that the user may not have any more, if users or roles have changed.
     ///
     /// # Errors
     /// Ends the whole stream if its watchers are from before authentication was enabled, and so
@@ -169,9 +177,12 @@ impl WatchStream {
         let Some(user) = &self.user else {
             return Ok(());
         };
-        if std::mem::replace(&mut self.judged_at, version) == version || !version.0 {
-            return Ok(());
+        if std::mem::replace(&mut self.judged_at, version) != version {
+            self.unjudged = version.0.then_some(WatchId(i64::MIN));
         }
+        let Some(first) = self.unjudged else {
+            return Ok(());
+        };
         if user.revision == 0 {
             return Err(Status::unavailable(
                 "etcdserver: authentication was enabled",
@@ -184,7 +195,10 @@ impl WatchStream {
             });
             judged.err().map(|refused| reason(&refused))
         };
-        self.worker.watch_streams.revoke(self.stream, refuse);
+        self.unjudged = self
+            .worker
+            .watch_streams
+            .revoke_from(self.stream, first, refuse);
         Ok(())
     }
 

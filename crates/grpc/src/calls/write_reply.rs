@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrod_env::steps;
 use ferrod_mvcc::Reader;
 use ferrod_proto::etcdserverpb::{RequestOp, TxnRequest, request_op};
 use ferrod_replica::ResponseMeter;
@@ -40,12 +41,20 @@ impl Call {
         }
         let rows: Arc<dyn ResponseMeter> = Arc::new(unsent.begin());
         let proposed = self.propose_metered(request.into_request(), Some(&rows));
-        let mut response = match proposed.await? {
+        let answer = proposed.await?;
+        let bytes = answer.row_bytes();
+        let mut response = match answer {
             Answer::TooLong(_) => return Err(status::applied_without_response()),
             answer => Q::response_in(answer).ok_or_else(mismatched)?,
         };
         engine.fill(Q::header_of(&mut response));
-        let frame = ferrod_framing::encode_frame(&response)?;
+        let encode = move || ferrod_framing::encode_frame(&response);
+        let frame = match bytes {
+            ..=steps::STEP_BYTES => encode()?,
+            _ => Box::pin(steps::compute(bytes, encode))
+                .await
+                .ok_or_else(status::stopped)??,
+        };
         let unsent = unsent.add(frame.len());
         Ok(reply::encoded_message(VecDeque::from([frame]), unsent))
     }

@@ -31,6 +31,7 @@ pub(crate) struct MemberLimits {
     unsent: [Arc<UnsentOfMember>; 3],
     txn_elements: Arc<Semaphore>,
     listings: Arc<Semaphore>,
+    lease_lists: Arc<Semaphore>,
     inflated_bytes: Arc<Semaphore>,
 }
 
@@ -52,6 +53,8 @@ pub struct ConnectionLimits {
     pub(crate) txn_elements: SharedPermits,
     /// The permit to collect a list of keys for an HTTP response, which counts only when it is whole.
     pub(crate) listings: SharedPermits,
+    /// The same for a long list of leases, or of the keys of one. A listing may need it.
+    pub(crate) lease_lists: SharedPermits,
     /// A permit for each byte of a request that had far fewer before it was decompressed.
     pub(crate) inflated_bytes: SharedPermits,
     /// Whether the connection sends a backup, and must let others run in between.
@@ -138,6 +141,7 @@ impl MemberLimits {
             // Two connections that do not read their responses leave room for the others.
             txn_elements: Arc::new(Semaphore::new(3 * TXN_ELEMENTS_MAX as usize)),
             listings: Arc::new(Semaphore::new(listings.clamp(2, LISTINGS_MAX) as usize)),
+            lease_lists: Arc::new(Semaphore::new(listings.clamp(2, LISTINGS_MAX) as usize)),
             inflated_bytes: Arc::new(Semaphore::new(2 * INFLATED_BYTES_MAX)),
         }
     }
@@ -161,6 +165,7 @@ impl ConnectionLimits {
             unsent_of_others,
             txn_elements: permits(TXN_ELEMENTS_MAX as usize, &member.txn_elements),
             listings: permits(1, &member.listings),
+            lease_lists: permits(1, &member.lease_lists),
             inflated_bytes: permits(INFLATED_BYTES_MAX, &member.inflated_bytes),
             sends_backup: Arc::default(),
         }

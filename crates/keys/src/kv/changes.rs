@@ -41,7 +41,12 @@ pub(super) async fn stream<C: V3Calls>(
     }
     let responses = calls.watch(watch).await?;
     let responses = responses.take_while(|response| std::future::ready(!response.canceled));
-    let lines = responses.map(|response| lines(&response));
+    let calls = calls.clone();
+    let lines = responses.then(move |response| {
+        let (calls, bytes) = (calls.clone(), size_of_val(&response.events[..]));
+        async move { calls.convert(bytes, move || lines(&response)).await.ok() }
+    });
+    let lines = lines.scan((), |(), lines| std::future::ready(lines));
     let lines = lines.filter(|lines| std::future::ready(!lines.is_empty()));
     let body = HttpBody::Parts(Box::pin(lines));
     Ok(response(StatusCode::OK, PLAIN, body))

@@ -112,7 +112,9 @@ impl GatewayCall {
         let headers = &self.metadata.headers;
         let responses = self.client.stream(self.rpc, headers, requests).await;
         let deadline = self.metadata.timeout;
-        let mut lines = JsonResponses::new(self.method, responses, refusal, deadline);
+        let mut lines = JsonResponses::new(self.method, responses, refusal, deadline)
+            .into_lines()
+            .fuse();
         // The first response decides about the status, like that of a unary call.
         let first = lines.next().await;
         let status = first.as_ref().map_or(StatusCode::OK, |line| line.status);

@@ -169,7 +169,17 @@ impl V3Calls for KeyCalls {
             }
             history.make_room(engine, txn_cost(&request)).await;
         }
-        let leases = engine.dated_leases_of(&written);
+        let has_prefix = written
+            .iter()
+            .any(|keys| matches!(keys, WrittenKeys::Prefix(_)));
+        let work = if has_prefix {
+            engine.work_of_leases()
+        } else {
+            0
+        };
+        let finder = engine.clone();
+        let finding = self.convert(work, move || (finder.dated_leases_of(&written), written));
+        let (leases, written) = finding.await?;
         let response: TxnResponse = self.call(Rpc::Txn, &request).await?;
         if response.succeeded {
             history.note(&written);
@@ -190,7 +200,8 @@ impl V3Calls for KeyCalls {
         let responses = stream::unfold(responses, |mut responses| async move {
             // An error ends the watch as well.
             let response = responses.next().await.ok()??;
-            let response = WatchResponse::decode(response).ok()?;
+            let decoded = super::convert(response.len(), || WatchResponse::decode(response));
+            let response = decoded.await.ok()?.ok()?;
             Some((response, responses))
         });
         Ok(Box::pin(responses))

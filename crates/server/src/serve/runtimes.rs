@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 
+use ferrod_env::steps::timed;
 use ferrod_http::listener::ConnectionPermit;
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -135,9 +136,10 @@ struct ConnectionLoop {
 
 impl ConnectionLoop {
     async fn run(mut self, mut inbox: UnboundedReceiver<NewConnection>) {
-        tokio::spawn(self.worker.clone().run_completions().boxed());
-        tokio::spawn(self.worker.clone().run_upkeep().boxed());
-        tokio::spawn(self.worker.clone().run_catch_up().boxed());
+        self.worker.time_steps();
+        tokio::spawn(timed(self.worker.clone().run_completions().boxed()));
+        tokio::spawn(timed(self.worker.clone().run_upkeep().boxed()));
+        tokio::spawn(timed(self.worker.clone().run_catch_up().boxed()));
         loop {
             let next = tokio::select! {
                 biased;
@@ -162,7 +164,7 @@ impl ConnectionLoop {
                 }
                 drop(guard);
             };
-            tokio::spawn(task.boxed());
+            tokio::spawn(timed(task.boxed()));
         }
         // Connections that were not served yet are closed, or the loop below would wait for them.
         drop(inbox);

@@ -19,6 +19,7 @@ mod restores;
 mod running;
 mod settings;
 mod space;
+mod steps;
 mod undo;
 mod verdicts;
 mod waiting;

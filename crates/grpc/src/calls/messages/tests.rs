@@ -218,3 +218,18 @@ fn other_encodings_are_named() {
     let headers = super::super::status::to_headers(&refused);
     assert_eq!(headers["grpc-accept-encoding"], "identity,gzip");
 }
+
+#[tokio::test]
+async fn a_flood_of_short_messages_is_read_in_steps() {
+    let flood = Frame::data(Bytes::from(framed(0, b"").repeat(10_000)));
+    let body = StreamBody::new(iter([Ok::<_, Status>(flood)]));
+    let mut messages = Messages::new(body, Encoding::Identity, BYTES_MAX);
+    let stream = futures_util::stream::poll_fn(|cx| messages.poll_next::<RangeRequest>(cx));
+    let steps: Vec<usize> = stream
+        .ready_chunks(10_000)
+        .map(|step| step.len())
+        .collect()
+        .await;
+    assert_eq!(steps.iter().sum::<usize>(), 10_000);
+    assert!(steps.iter().all(|count| *count <= 128), "{steps:?}");
+}

@@ -53,6 +53,7 @@ fn too_long(bytes_max: usize) -> Status {
 
 /// Converts a JSON text to an encoded message with its prefix.
 fn encode(method: &'static ServiceMethod, json: &[u8]) -> Result<Bytes, Status> {
+    ferrod_env::steps::spend(json.len());
     // The encoded message is nearly always shorter than the text.
     let mut framed = Vec::with_capacity(PREFIX_BYTES + json.len());
     framed.resize(PREFIX_BYTES, 0);

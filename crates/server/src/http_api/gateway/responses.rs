@@ -1,13 +1,15 @@
 //! The responses of a stream as lines of JSON.
 
+use std::future::poll_fn;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
 use ferrod_gateway::{error_body, http_status};
 use ferrod_proto::schema::ServiceMethod;
-use futures_util::Stream;
+use futures_util::stream::{self, BoxStream};
+
 use http::StatusCode;
 use tokio::time::{Sleep, sleep};
 use tonic::Status;
@@ -66,17 +68,36 @@ impl JsonResponses {
         polled
     }
 
-    fn result_line(&self, response: &[u8]) -> Result<Line, Status> {
-        let mut text = Vec::with_capacity(response.len() * 3 / 2 + 128);
-        text.extend_from_slice(br#"{"result":"#);
-        ferrod_gateway::encode(self.method.response, response, &mut text)
-            .map_err(|error| Status::internal(error.to_string()))?;
-        text.extend_from_slice(b"}\n");
-        Ok(Line {
-            status: StatusCode::OK,
-            text: text.into(),
-        })
+    pub(super) fn into_lines(self) -> BoxStream<'static, Line> {
+        Box::pin(stream::unfold(self, |mut responses| async {
+            let line = responses.next_line().await.transpose()?;
+            if line.is_err() {
+                responses.responses = None;
+            }
+            Some((line.unwrap_or_else(|status| error_line(&status)), responses))
+        }))
     }
+
+    async fn next_line(&mut self) -> Result<Option<Line>, Status> {
+        let Some(response) = poll_fn(|cx| self.poll_response(cx)).await? else {
+            return Ok(None);
+        };
+        let method = self.method;
+        let line = crate::http_api::convert(response.len(), move || result_line(method, &response));
+        line.await?.map(Some)
+    }
+}
+
+fn result_line(method: &ServiceMethod, response: &[u8]) -> Result<Line, Status> {
+    let mut text = Vec::with_capacity(response.len() * 3 / 2 + 128);
+    text.extend_from_slice(br#"{"result":"#);
+    ferrod_gateway::encode(method.response, response, &mut text)
+        .map_err(|error| Status::internal(error.to_string()))?;
+    text.extend_from_slice(b"}\n");
+    Ok(Line {
+        status: StatusCode::OK,
+        text: text.into(),
+    })
 }
 
 fn error_line(status: &Status) -> Line {
@@ -85,19 +106,5 @@ fn error_line(status: &Status) -> Line {
     Line {
         status: http_status(code),
         text: [br#"{"error":"#, &error[..], b"}\n"].concat().into(),
-    }
-}
-
-impl Stream for JsonResponses {
-    type Item = Line;
-
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Line>> {
-        let response = ready!(self.poll_response(cx)).transpose();
-        let line = response.map(|response| response.and_then(|it| self.result_line(&it)));
-        let is_last = !matches!(line, Some(Ok(_)));
-        if is_last {
-            self.responses = None;
-        }
-        Poll::Ready(line.map(|line| line.unwrap_or_else(|status| error_line(&status))))
     }
 }
