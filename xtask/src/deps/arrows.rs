@@ -194,7 +194,7 @@ const FENCES: &[(&str, &[&str])] = &[
     (
         "tokio",
         &[
-            // `env`, `queue`, `replica` and `recovery` use only its channels, which need no runtime.
+            // `queue`, `replica` and `recovery` use only its channels, which need no runtime.
             "env",
             "queue",
             "replica",

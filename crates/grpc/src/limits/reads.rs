@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_env::Clock;
+use ferrod_env::steps::timed;
 use ferrod_mvcc::{Reader, WorkLimit};
 use ferrod_proto::ApiError;
 use ferrod_queue::{Capacity, Queue, Queues, Turn};
@@ -133,7 +134,7 @@ fn in_own_task<R: Send + 'static>(
     reading: BoxFuture<'static, Found<R>>,
 ) -> BoxFuture<'static, Found<R>> {
     let mut task = JoinSet::new();
-    task.spawn(reading);
+    task.spawn(timed(reading));
     let ended = async move {
         let found = task.join_next().await.and_then(Result::ok);
         found.ok_or(ApiError::Stopped)?
