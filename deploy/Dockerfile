@@ -1,5 +1,5 @@
 # An image with nothing but the two programs and CA certificates: docker build -f deploy/Dockerfile -t ferrod .
-# `cargo xtask package image` makes the same one without Docker, and reads the instructions after the last FROM.
+# `cargo xtask package image` makes one without Docker and with a profile-guided server, and reads the instructions after the last FROM.
 # `cargo xtask dockerfile` executes the first stage in a fresh Debian root.
 # The build needs glibc, for the protoc that raft-proto brings. The programs are built for musl, so they need no libraries.
 FROM rust:1-slim-bookworm AS build

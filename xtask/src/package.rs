@@ -10,6 +10,7 @@ mod deb;
 mod image;
 mod licences;
 mod monitoring;
+mod profile;
 mod programs;
 
 use std::path::{Path, PathBuf};

@@ -249,11 +249,9 @@ fn builds(root: &Path) -> Vec<Part> {
     let crates = vec![
         task("advisories", &["advisories"]),
         task("each crate alone", &["deps", "--full"]),
-    ];
-    let packages = vec![
         Suite::new("packages of crates", package),
-        task("packages", &["package", "chart", "deb", "image"]),
     ];
+    let packages = vec![task("packages", &["package", "chart", "deb", "image"])];
     vec![
         Part::new("build", build),
         Part::new("tools", vec![task("install tools", &["install"])]),

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
-use super::empty_folder;
+use super::{empty_folder, profile};
 use crate::shell;
 
 /// The server and the client, in one folder.
@@ -55,13 +55,23 @@ fn build(root: &Path) -> Result<PathBuf> {
         bail!("packages are for Linux, and can only be built there");
     }
     let target = format!("{}-unknown-linux-musl", std::env::consts::ARCH);
-    let mut cargo = shell::cargo(root);
-    cargo.args(["build", "--locked", "--release"]);
-    cargo.arg(format!("--target={target}"));
-    shell::run(cargo.args(["--package=ferrod", "--package=ferroctl"])).with_context(|| {
-        format!("static programs need `rustup target add {target}`, and musl-gcc from the package musl-tools")
-    })?;
-    Ok(shell::target(root).join(target).join("release"))
+    let folder = shell::target(root).join(&target).join("release");
+    let build = |package: &str, flags: &[&str]| {
+        let mut cargo = shell::cargo(root);
+        cargo.args(["build", "--locked", "--release", "--target", &target]);
+        let given = std::env::var("RUSTFLAGS").unwrap_or_default();
+        let flags: Vec<&str> = given
+            .split_whitespace()
+            .chain(flags.iter().copied())
+            .collect();
+        cargo.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f"));
+        shell::run(cargo.args(["--package", package])).with_context(|| {
+            format!("static programs need `rustup target add {target}`, and musl-gcc from the package musl-tools")
+        })
+    };
+    profile::build_trained(root, &folder.join("ferrod"), |flags| build("ferrod", flags))?;
+    build("ferroctl", &[])?;
+    Ok(folder)
 }
 
 /// A program that needs libraries names near its beginning what loads them, such as
