@@ -293,6 +293,11 @@ impl Core {
                 let snapshot = snapshot.clone();
                 self.receive_snapshot(message, snapshot, actions);
             }
+            PeerBody::ReadIndex { context } if self.confirms_own_read(message.from) => {
+                actions.push(Action::Send(vec![
+                    self.read_response(message.from, context),
+                ]));
+            }
             PeerBody::Vote { .. } => self.answer_vote(message),
             PeerBody::TimeoutNow => {
                 let message = convert::raft_message(message);

@@ -8,7 +8,8 @@
 use bytes::Bytes;
 use ferrod_env::{Mutant, mutated};
 
-use crate::{MemberId, ReadId, Term};
+use super::Core;
+use crate::{MemberId, PeerBody, PeerMessage, ReadId, Term};
 
 /// The term and the leader of a request. A response is only valid while both are the same.
 pub(super) type Leadership = (Term, MemberId);
@@ -126,6 +127,33 @@ impl Reads {
         let [member, nonce, counter] = words.map(u64::from_be_bytes);
         let ours = context.len() == 24 && member == self.member.0 && nonce == self.nonce;
         (ours && counter <= self.counter).then_some(counter)
+    }
+}
+
+impl Core {
+    /// Whether this leader needs no round of heartbeats for a read of `reader`, because the two
+    /// are a majority.
+    ///
+    /// The round would prove that a majority was in no later term when the read began. The leader
+    /// knows that of itself, and the reader accepts the response only while it is in that term.
+    pub(super) fn confirms_own_read(&self, reader: MemberId) -> bool {
+        let voters = &self.conf_state.voters;
+        let both = [self.config.member, reader];
+        let confirming = voters.iter().filter(|voter| both.contains(voter));
+        confirming.count() > voters.len() / 2
+            && self.leads()
+            && self.raft.raft.commit_to_current_term()
+            && !self.etcd_peers.contains(reader)
+    }
+
+    pub(super) fn read_response(&self, reader: MemberId, context: Bytes) -> PeerMessage {
+        let index = self.committed();
+        PeerMessage {
+            from: self.config.member,
+            to: reader,
+            term: Term(self.raft.raft.term),
+            body: PeerBody::ReadIndexResponse { index, context },
+        }
     }
 }
 
