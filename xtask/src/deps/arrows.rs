@@ -51,8 +51,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "peer",
         &[
-            "config", "datadir", "env", "gotext", "http", "logging", "metrics", "mvcc", "node",
-            "proto", "recovery", "requests", "snapshot", "srv", "store", "tls", "wal",
+            "config", "datadir", "env", "framing", "gotext", "http", "logging", "metrics", "mvcc",
+            "node", "proto", "recovery", "requests", "snapshot", "srv", "store", "tls", "wal",
         ],
     ),
     ("concurrency", &["proto"]),
