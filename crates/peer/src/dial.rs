@@ -38,20 +38,44 @@ pub(crate) struct PeerChannel {
 /// If the peer has no URL, or the connection fails.
 pub(crate) async fn dial(context: &PeerContext, peer: &Peer) -> Result<PeerChannel, LinkError> {
     let url = peer.next_url().ok_or(LinkError::NoUrl)?;
+    dial_url(context, &url).await
+}
+
+/// As [`dial`], with this URL.
+pub(crate) async fn dial_url(context: &PeerContext, url: &str) -> Result<PeerChannel, LinkError> {
     let received = ReceivedBytes::default();
     let (endpoint, connector) = context
         .dialer
-        .endpoint(&url, received.clone())
+        .endpoint(url, received.clone())
         .map_err(LinkError::Uri)?;
     let endpoint = endpoint
         .connect_timeout(context.timeouts.dial)
         .http2_keep_alive_interval(context.timeouts.read_timeout)
         .keep_alive_timeout(context.timeouts.read_timeout)
+        .keep_alive_while_idle(true)
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES);
     let channel = endpoint.connect_with_connector(connector).await;
-    let channel = channel.map_err(|error| LinkError::Connect(url, error))?;
+    let channel = channel.map_err(|error| LinkError::Connect(url.to_owned(), error.into()))?;
     Ok(PeerChannel { channel, received })
+}
+
+/// As [`dial_url`], without HTTP/2.
+pub(crate) async fn dial_bare(
+    context: &PeerContext,
+    url: &str,
+    received: ReceivedBytes,
+) -> Result<CountingStream<PeerStream>, LinkError> {
+    // A peer with a slow disk takes no bytes, but gives signs of life. Only their absence counts.
+    let dialer = context.dialer.clone().close_after(Duration::MAX);
+    let (endpoint, mut connector) = dialer.endpoint(url, received).map_err(LinkError::Uri)?;
+    let connecting = async {
+        std::future::poll_fn(|cx| connector.poll_ready(cx)).await?;
+        let stream = connector.call(endpoint.uri().clone());
+        tokio::time::timeout(context.timeouts.dial, stream).await?
+    };
+    let stream = connecting.await.map(TokioIo::into_inner);
+    stream.map_err(|error| LinkError::Connect(url.to_owned(), error))
 }
 
 impl PeerDialer {

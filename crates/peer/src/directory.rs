@@ -344,7 +344,7 @@ impl Peer {
         &self.routes[lane as usize]
     }
 
-    /// Offers a connection that the peer has accepted for requests.
+    /// Offers a connection for requests, to the URL at which the peer has accepted this member.
     pub(crate) fn share_channel(&self, channel: Channel) -> SharedChannel {
         self.channel.send_replace(Some(channel));
         SharedChannel(self.channel.clone())

@@ -13,7 +13,8 @@
 //! wants to reach. If one of them is wrong, the connection is refused with the reason, and both
 //! members log it. `wire.rs` checks the form of each message, the node checks its contents.
 //!
-//! Requests that only the leader can answer are separate calls (`requests.rs`). `waiting.rs`
+//! Where both sides can, these two connections do without HTTP/2 (`bare.rs`). Requests that only
+//! the leader can answer are gRPC calls (`requests.rs`), then on a third one. `waiting.rs`
 //! answers for a member without a log.
 //!
 //! With a member that runs etcd, all of this goes by etcd's protocol instead (`etcd.rs`).
@@ -39,6 +40,7 @@ pub mod internal;
 pub mod waiting;
 
 mod backoff;
+mod bare;
 mod before_restore;
 mod caller;
 mod context;
@@ -78,6 +80,7 @@ mod sizes;
 mod snapshot;
 mod snapshot_storage;
 mod suspicion;
+mod talk;
 mod thread;
 mod transport;
 mod wire;

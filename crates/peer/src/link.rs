@@ -1,31 +1,29 @@
 //! An outgoing connection to a peer, which is opened again whenever it ends.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_node::MemberId;
 use ferrod_proto::peer::outgoing_envelope::Content;
-use ferrod_proto::peer::{OutgoingEnvelope, Ping, Refusal, Reply, Welcome, refusal::Reason, reply};
+use ferrod_proto::peer::{Ping, Refusal, Reply, Welcome, refusal::Reason, reply};
 use ferrod_store::ClusterLevel;
 use futures_util::FutureExt as _;
-use http::uri::PathAndQuery;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
-use tonic::client::Grpc;
+use tonic::Status;
 use tonic::transport::Channel;
-use tonic::{Request, Status, Streaming};
-use tonic_prost::ProstCodec;
 
 use super::backoff::{self, Backoff};
 use super::context::PeerContext;
-use super::dial::{PeerChannel, dial};
+use super::dial::dial_url;
 use super::directory::Peer;
 use super::intake::Intake;
 use super::lane::Lane;
 use super::link_error::LinkError;
-use super::received::ReceivedBytes;
 use super::recognize::UnacceptedPeer;
 use super::suspicion::FailedDials;
+use super::talk::{Framing, Talk};
 use super::writer::{LastPing, LinkWriter};
 use super::{etcd, levels, newcomer, protocol, requests, snapshot};
 
@@ -49,9 +47,7 @@ pub(crate) struct PeerLink {
 
 /// A connection that both members have accepted.
 struct Accepted {
-    channel: Channel,
-    replies: Streaming<Reply>,
-    received: ReceivedBytes,
+    talk: Talk,
     /// Responses of this member to requests of the peer.
     responses: mpsc::Sender<Content>,
     /// The highest level that the peer supports.
@@ -160,7 +156,15 @@ impl PeerLink {
 
     /// Opens one connection and serves it until it ends. Sets `welcomed` if the peer accepted it.
     async fn connect(&mut self, welcomed: &mut bool) -> LinkError {
-        let mut accepted = match self.handshake_or_suspect().await {
+        let Some(url) = self.peer.next_url() else {
+            return LinkError::NoUrl;
+        };
+        let mut answer = self.handshake_or_suspect(&url, Framing::Bare).await;
+        if let Err(LinkError::Status(_) | LinkError::Closed | LinkError::InvalidResponse) = answer {
+            // Whoever has answered there may know only HTTP.
+            answer = self.handshake_or_suspect(&url, Framing::Grpc).await;
+        }
+        let mut accepted = match answer {
             Ok(accepted) => accepted,
             Err(error) => return error,
         };
@@ -174,14 +178,18 @@ impl PeerLink {
             "stream-writer-type" = self.lane.etcd_name(),
             "local-member-id" = %self.context.local,
             "remote-peer-id" = %self.peer.id,
+            framing = accepted.talk.replies.kind(),
             "established TCP streaming connection with remote peer"
         );
         self.peer.route(self.lane).own_opened();
         self.context.report_connection(&self.peer, self.lane);
-        // On the other lane, a request would wait behind entries.
-        let _shared =
-            (self.lane == Lane::Urgent).then(|| self.peer.share_channel(accepted.channel.clone()));
-        let ended = self.receive(&mut accepted).await;
+        let (context, peer) = (self.context.clone(), self.peer.clone());
+        let offer = offer_channel(&context, &peer, &url, accepted.talk.channel.clone());
+        let ended = tokio::select! {
+            // On the other lane, a request would wait behind entries.
+            never = offer, if self.lane == Lane::Urgent => match never {},
+            ended = self.receive(&mut accepted) => ended,
+        };
         drop(connected);
         ended
     }
@@ -198,8 +206,8 @@ impl PeerLink {
         let mut impossible_messages = self.peer.impossible_messages();
         let mut has_messages = false;
         loop {
-            let reply = accepted.replies.message();
-            let reply = accepted.received.wait_for(reply, ping, silence, || {});
+            let reply = accepted.talk.replies.message();
+            let reply = accepted.talk.received.wait_for(reply, ping, silence, || {});
             let reply = tokio::select! {
                 biased;
                 Ok(()) = impossible_messages.changed(), if has_messages => {
@@ -243,8 +251,12 @@ impl PeerLink {
 
     /// As [`PeerLink::handshake`], and suspects the peer if that takes long: a proxy may accept a
     /// connection for a dead member, and keep it open.
-    async fn handshake_or_suspect(&self) -> Result<Accepted, LinkError> {
-        let mut handshake = std::pin::pin!(self.handshake());
+    async fn handshake_or_suspect(
+        &self,
+        url: &str,
+        framing: Framing,
+    ) -> Result<Accepted, LinkError> {
+        let mut handshake = std::pin::pin!(self.handshake(url, framing));
         let patience = self.context.timeouts.suspicion();
         if let Ok(ended) = tokio::time::timeout(patience, &mut handshake).await {
             return ended;
@@ -254,29 +266,13 @@ impl PeerLink {
     }
 
     /// Opens a connection and exchanges hello and welcome.
-    async fn handshake(&self) -> Result<Accepted, LinkError> {
+    async fn handshake(&self, url: &str, framing: Framing) -> Result<Accepted, LinkError> {
         let patience = self.context.timeouts.read_timeout;
-        let PeerChannel { channel, received } = dial(&self.context, &self.peer).await?;
         let (responses, to_send) = mpsc::channel(RESPONSES_MAX);
         let (context, peer) = (self.context.clone(), self.peer.clone());
         let writer = LinkWriter::new(context, peer, self.lane, self.last_ping.clone(), to_send);
-        let calling = async {
-            let mut grpc = Grpc::new(channel.clone())
-                .max_decoding_message_size(self.context.envelope_bytes_max);
-            let ready = grpc.ready().await;
-            ready.map_err(|error| Status::unavailable(error.to_string()))?;
-            // This envelope and that of the call are the same bytes.
-            let codec = ProstCodec::<OutgoingEnvelope, Reply>::default();
-            let path = PathAndQuery::from_static(protocol::TALK);
-            grpc.streaming(Request::new(writer.envelopes()), path, codec)
-                .await
-        };
-        let replies = tokio::time::timeout(patience, calling).await;
-        let replies = replies.map_err(|_| LinkError::Silent(patience))?;
-        let mut replies = replies
-            .map_err(|status| LinkError::Status(Box::new(status)))?
-            .into_inner();
-        let first = tokio::time::timeout(patience, replies.message()).await;
+        let mut talk = framing.talk(&self.context, url, writer).await?;
+        let first = tokio::time::timeout(patience, talk.replies.message()).await;
         let welcome = match content(first.ok(), patience)? {
             reply::Content::Welcome(welcome) => welcome,
             reply::Content::Refusal(refusal) => return Err(LinkError::Refused(Box::new(refusal))),
@@ -286,9 +282,7 @@ impl PeerLink {
         // The peer sends messages only after this.
         let _fits = responses.try_send(Content::Ping(Ping { number: 0 }));
         Ok(Accepted {
-            channel,
-            replies,
-            received,
+            talk,
             responses,
             level: levels::supported(welcome.levels),
         })
@@ -412,6 +406,25 @@ impl PeerLink {
         );
         true
     }
+}
+
+/// Offers a connection for requests until this is dropped. If the link has none to share, one is
+/// opened now: when it is needed, a name or a certificate may no longer work.
+async fn offer_channel(
+    context: &PeerContext,
+    peer: &Peer,
+    url: &str,
+    mut channel: Option<Channel>,
+) -> Infallible {
+    while channel.is_none() {
+        match dial_url(context, url).await {
+            Ok(dialled) => channel = Some(dialled.channel),
+            // Meanwhile, each request connects by itself and reports the error.
+            Err(_) => tokio::time::sleep(backoff::LONGEST).await,
+        }
+    }
+    let _shared = channel.map(|channel| peer.share_channel(channel));
+    std::future::pending().await
 }
 
 /// Returns the content of a reply, or the error in place of it.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ferrod_proto::peer::Refusal;
 use tonic::Status;
+use tonic::codegen::StdError;
 
 use super::recognize::UnacceptedPeer;
 
@@ -13,7 +14,7 @@ pub(crate) enum LinkError {
     #[error("no URL is known")]
     NoUrl,
     #[error("connect to {0}")]
-    Connect(String, #[source] tonic::transport::Error),
+    Connect(String, #[source] StdError),
     #[error("{0}")]
     Uri(String),
     #[error("{}: {}", .0.code(), .0.message())]

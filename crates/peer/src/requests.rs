@@ -308,7 +308,7 @@ impl LeaderClient {
         peer.next_member_url().map_err(Status::unavailable)
     }
 
-    /// Sends a request over the connection that carries raft's messages, whichever member has opened
+    /// Sends a request over a connection that is open anyway, whichever member has opened
     /// it. Returns `None` if there is none, or that of this member ends before the response.
     async fn call_connected(
         &self,

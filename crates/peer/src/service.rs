@@ -12,19 +12,25 @@ use ferrod_proto::peer::{
 };
 use futures_util::FutureExt as _;
 use prost::Message as _;
+use tokio::task::JoinSet;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::bare::{self, Arriving, BareReader};
 use super::context::PeerContext;
 use super::directory::Peer;
+use super::encryption::PeerStream;
 use super::intake::Intake;
 use super::lane::Lane;
 use super::protocol::{self, HELLO_TIMEOUT, PROTOCOL, PROTOCOL_BOTH_WAYS};
-use super::received::ReceivedBytes;
+use super::received::{CountingStream, ReceivedBytes};
 use super::replies::{Replier, Replies};
 use super::reverse::Reverse;
 use super::reverse_calls::SnapshotChunks;
 use super::snapshot::{self, SnapshotReplies};
 use super::{levels, requests};
+
+/// Time for a caller to read why its bare connection ends.
+const LINGER: Duration = Duration::from_secs(1);
 
 /// The gRPC service for other members.
 #[derive(Clone)]
@@ -36,6 +42,32 @@ pub(crate) struct PeerService {
     pub(crate) received: ReceivedBytes,
 }
 
+impl PeerService {
+    /// Serves a bare connection until it ends.
+    pub(crate) async fn talk_bare(&self, stream: CountingStream<PeerStream>) {
+        let (reading, writing) = tokio::io::split(stream);
+        let reader = BareReader::new(reading, self.context.envelope_bytes_max);
+        let (stream, outgoing) = self.inbound(Arriving::Bare(reader));
+        let mut receiving = JoinSet::new();
+        receiving.spawn(stream.run().boxed());
+        // The receiving half logs the end of the connection.
+        let _broken = bare::send(writing, outgoing).await;
+        let _cut_off = tokio::time::timeout(LINGER, receiving.join_next()).await;
+    }
+
+    fn inbound(&self, incoming: Arriving<Envelope>) -> (InboundStream, Replies) {
+        let (replies, outgoing) = Replier::new();
+        let stream = InboundStream {
+            context: self.context.clone(),
+            incoming,
+            replies,
+            remote: self.remote,
+            received: self.received.clone(),
+        };
+        (stream, outgoing)
+    }
+}
+
 #[tonic::async_trait]
 impl peer_server::Peer for PeerService {
     type TalkStream = Replies;
@@ -44,15 +76,8 @@ impl peer_server::Peer for PeerService {
         &self,
         request: Request<Streaming<Envelope>>,
     ) -> Result<Response<Replies>, Status> {
-        let (replies, outgoing) = Replier::new();
-        let stream = InboundStream {
-            context: self.context.clone(),
-            incoming: request.into_inner(),
-            replies,
-            remote: self.remote,
-            received: self.received.clone(),
-        };
-        tokio::spawn(stream.serve().boxed());
+        let (stream, outgoing) = self.inbound(Arriving::Grpc(Box::new(request.into_inner())));
+        tokio::spawn(stream.run().boxed());
         Ok(Response::new(outgoing))
     }
 
@@ -86,14 +111,20 @@ impl peer_server::Peer for PeerService {
 /// A stream of messages from a peer.
 struct InboundStream {
     context: Arc<PeerContext>,
-    incoming: Streaming<Envelope>,
+    incoming: Arriving<Envelope>,
     replies: Replier,
     remote: SocketAddr,
     received: ReceivedBytes,
 }
 
 impl InboundStream {
-    async fn serve(mut self) {
+    async fn run(mut self) {
+        self.serve().await;
+        drop(self.replies);
+        self.incoming.discard().await;
+    }
+
+    async fn serve(&mut self) {
         let Some(hello) = self.hello().await else {
             return;
         };

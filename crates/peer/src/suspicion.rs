@@ -90,7 +90,7 @@ mod tests {
             .connect_with_connector(connector)
             .await
             .unwrap_err();
-        let refusal = LinkError::Connect(url, refusal);
+        let refusal = LinkError::Connect(url, refusal.into());
         assert_eq!(
             FailedDials::default().add(&refusal, false, PATIENCE),
             AT_ONCE

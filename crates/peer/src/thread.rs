@@ -35,7 +35,7 @@ use super::link::PeerLink;
 use super::received::{CountingStream, ReceivedBytes};
 use super::service::PeerService;
 use super::snapshot::{self, SchedulerCommand, SnapshotScheduler};
-use super::{etcd, pages, sizes};
+use super::{bare, etcd, pages, sizes};
 
 /// With the usual 16 KiB, each such part of entries or of a snapshot would be a system call.
 const FRAME_BYTES_MAX: u32 = 256 << 10;
@@ -44,7 +44,7 @@ const EXHAUSTED_PAUSE: Duration = Duration::from_millis(100);
 /// Number of heartbeats within which a removed leader learns that the others know about its
 /// removal.
 const HEARTBEATS_AFTER_REMOVAL: u32 = 3;
-/// Limit of incoming connections. Each member has two, and opens more for requests. The limit is
+/// Limit of incoming connections. Each member has three, and may open more. The limit is
 /// below the number of file descriptors that are reserved besides clients.
 const CONNECTIONS_MAX: usize = 100;
 
@@ -273,7 +273,15 @@ pub(crate) async fn accept(listener: &Acceptor) -> io::Result<(TcpStream, Socket
     }
 }
 
-async fn serve(context: Arc<PeerContext>, stream: PeerStream, remote: SocketAddr, open: Arc<()>) {
+async fn serve(
+    context: Arc<PeerContext>,
+    mut stream: PeerStream,
+    remote: SocketAddr,
+    open: Arc<()>,
+) {
+    let Ok(is_bare) = bare::is_bare(&mut stream).await else {
+        return;
+    };
     let received = ReceivedBytes::default();
     let stream = CountingStream::new(stream, received.clone(), context.timeouts.write_timeout);
     let service = PeerService {
@@ -281,6 +289,9 @@ async fn serve(context: Arc<PeerContext>, stream: PeerStream, remote: SocketAddr
         remote,
         received,
     };
+    if is_bare {
+        return service.talk_bare(stream).await;
+    }
     let calls = PeerServer::new(service).max_decoding_message_size(context.envelope_bytes_max);
     let page = move |request| {
         let (context, open) = (context.clone(), open.clone());

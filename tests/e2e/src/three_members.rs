@@ -24,6 +24,7 @@ pub fn run(binary: &Path) -> Result<()> {
         let mut cluster = Cluster::start(binary, folder, 3).await?;
         all_serve(&cluster, "first").await?;
         identities_agree(&cluster).await?;
+        cluster.wait_for_log(0, r#""framing":"bare""#).await?;
         imposter::is_refused(&cluster).await?;
         all_serve(&cluster, "after the imposter").await?;
         quorum::pages_with(&cluster, &[0, 1, 2]).await?;
