@@ -3,6 +3,13 @@
 //!
 //! Waking a runtime costs a system call. So the apply thread hands over the results of a whole
 //! batch at once, and a task of the runtime distributes them on its own thread.
+//!
+//! Each watch hub needs every revision, but not at once if none of its watchers wants it. Such events
+//! wait here until the runtime wakes anyway. Otherwise each write would wake every processor.
+
+#[cfg(test)]
+mod tests;
+mod watched_keys;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,9 +17,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use ferrod_node::{DropReason, ReadFailure};
 use ferrod_proto::ApiError;
 use ferrod_store::Answer;
-use ferrod_watch::EventBatch;
+use ferrod_watch::{EventBatch, KeyRange};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
+
+use watched_keys::WatchedKeys;
+
+/// Limits of the unwatched events that wait while their runtime sleeps.
+const WAITING_EVENTS_MAX: usize = 64;
+const WAITING_BYTES_MAX: usize = 256 << 10;
 
 /// The result of a proposed request.
 pub type Outcome = Result<Answer, ProposalError>;
@@ -41,6 +54,17 @@ pub struct CompletionQueue {
     wakeup: Notify,
     /// Whether the runtime has watchers.
     watches: AtomicBool,
+    filter: Mutex<WakeFilter>,
+}
+
+/// Decides which events wake a runtime.
+#[derive(Default)]
+struct WakeFilter {
+    keys: WatchedKeys,
+    compacted: i64,
+    /// The events since the last one that woke it.
+    waiting_events: usize,
+    waiting_bytes: usize,
 }
 
 /// Results that the runtime has not processed yet.
@@ -74,6 +98,29 @@ impl CompletionQueue {
         self.wakeup.notify_one();
     }
 
+    /// Adds events, and wakes the runtime unless they can wait.
+    pub(crate) fn push_events(&self, batches: &[Arc<EventBatch>], compacted: i64) {
+        let mut ready = self.ready.lock();
+        ready.events.extend_from_slice(batches);
+        ready.compacted = Some(compacted);
+        drop(ready);
+        // In this order, a watcher that the filter does not know yet finds the events by itself.
+        if self.filter.lock().wakes(batches, compacted) {
+            self.wakeup.notify_one();
+        }
+    }
+
+    /// From now on, only the events of keys that are passed to [`Self::watch`] wake the runtime.
+    pub(crate) fn watch_nothing(&self) {
+        self.filter.lock().keys = WatchedKeys::NONE;
+    }
+
+    /// Wakes the runtime for the events of these keys, also for those that wait already.
+    pub(crate) fn watch(&self, range: &KeyRange) {
+        self.filter.lock().keys.add(range);
+        self.wakeup.notify_one();
+    }
+
     /// Waits for results, and takes all of them.
     pub async fn take(&self) -> Completions {
         self.wakeup.notified().await;
@@ -94,6 +141,26 @@ impl CompletionQueue {
     /// Sets whether the runtime has watchers.
     pub fn set_wants_events(&self, wants: bool) {
         self.watches.store(wants, Ordering::SeqCst);
+    }
+}
+
+impl WakeFilter {
+    fn wakes(&mut self, batches: &[Arc<EventBatch>], compacted: i64) -> bool {
+        let is_compaction = std::mem::replace(&mut self.compacted, compacted) != compacted;
+        let wakes = is_compaction || !batches.iter().all(|batch| self.lets_wait(batch));
+        if wakes {
+            (self.waiting_events, self.waiting_bytes) = (0, 0);
+        }
+        wakes
+    }
+
+    fn lets_wait(&mut self, batch: &EventBatch) -> bool {
+        let events = batch.events();
+        self.waiting_events += events.len();
+        self.waiting_bytes += batch.bytes();
+        self.waiting_events <= WAITING_EVENTS_MAX
+            && self.waiting_bytes <= WAITING_BYTES_MAX
+            && !events.iter().any(|event| self.keys.contains(event.key()))
     }
 }
 

@@ -576,10 +576,7 @@ impl Replica {
             .iter()
             .filter(|completions| completions.wants_events())
         {
-            completions.push(|completions| {
-                completions.events.extend(events.iter().cloned());
-                completions.compacted = Some(compacted);
-            });
+            completions.push_events(&events, compacted);
         }
     }
 

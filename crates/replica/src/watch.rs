@@ -74,6 +74,7 @@ impl WatchStreams {
     pub fn open(&self) -> StreamId {
         let mut state = self.state.lock();
         let hub = state.hub.get_or_insert_with(|| {
+            self.completions.watch_nothing();
             // Events are enabled before the view is loaded. So an event in between arrives twice
             // instead of being missed, and is only sent once.
             self.completions.set_wants_events(true);
@@ -157,6 +158,7 @@ impl WatchStreams {
         let Some(hub) = &mut state.hub else { return };
         match request {
             StreamRequest::Create(create) => {
+                self.completions.watch(&create.range);
                 hub.set_readable(Revision(self.views.load().revision()));
                 hub.create(stream, create);
             }

@@ -127,6 +127,8 @@ impl Stream for WatchStream {
             return Poll::Ready(Some(Err(error)));
         }
         while this.progress.poll_tick(cx).is_ready() {
+            // Events of other keys may still wait, and the notification must have their revision.
+            this.worker.run_ready_completions();
             this.worker
                 .watch_streams
                 .request(this.stream, StreamRequest::Tick);

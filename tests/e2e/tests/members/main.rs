@@ -23,6 +23,7 @@ mod steps;
 mod undo;
 mod verdicts;
 mod waiting;
+mod watching;
 mod write_queue;
 
 const FERROD: &str = env!("CARGO_BIN_EXE_ferrod-under-test");
