@@ -92,8 +92,8 @@ for host in 1 2 3; do
   block 'sed -i'
   restart new
 done
-await has_level 4
-prints 'ferrod_server_supported_level 4' cat levels
+await has_level 5
+prints 'ferrod_server_supported_level 5' cat levels
 for host in 1 2 3; do
   prints "\"Count\" : $writes" ferroctl --endpoints="https://10.0.0.$host:2379" get key --prefix --write-out=fields
   await grep 'raised the cluster level' "$SCRATCH/machines/$host/journal"

@@ -4,7 +4,7 @@
 //! anything, so a new format of files may only be used once this file is durable.
 //!
 //! Earlier releases, up to level 4, know only a file `member/snap` with the same contents. So from
-//! level 5 on, this file must have version 2, at which they stop whatever its name.
+//! level 5 on, this file has version 2, at which they stop whatever its name.
 //!
 //! With the level comes the placeholder (`placeholder.rs`), at which etcd and releases without levels
 //! stop before they write.
@@ -21,8 +21,6 @@ use crate::{layout, placeholder};
 
 const FILE: StateFile = StateFile::named(layout::LEVEL);
 const FORMER_FILE: StateFile = StateFile::named(layout::SNAP);
-
-const _: () = assert!(ClusterLevel::SUPPORTED.0 <= 4, "see the module doc");
 
 #[derive(Serialize, Deserialize)]
 struct Recorded {
@@ -57,8 +55,13 @@ pub fn record(member_dir: &Path, level: ClusterLevel) -> io::Result<()> {
     if level <= ClusterLevel::FIRST {
         return Ok(());
     }
+    let version = if level < ClusterLevel::PACKED_ROWS {
+        1
+    } else {
+        2
+    };
     let written = match read(FILE, member_dir)? < level {
-        true => FILE.write(member_dir, &Recorded { level: level.0 }),
+        true => FILE.write_version(member_dir, version, &Recorded { level: level.0 }),
         false => Ok(()),
     };
     match written.and_then(|()| placeholder::write_placeholder(member_dir)) {
@@ -91,6 +94,21 @@ mod tests {
     use std::fs;
 
     use super::*;
+
+    #[test]
+    fn only_a_level_that_earlier_releases_lack_has_version_2() {
+        let dir = tempfile::tempdir().unwrap();
+        for (level, head) in [(4, "ferrod level 1 "), (5, "ferrod level 2 ")] {
+            record(dir.path(), ClusterLevel(level)).unwrap();
+            assert!(
+                fs::read_to_string(FILE.path(dir.path()))
+                    .unwrap()
+                    .starts_with(head)
+            );
+            assert_eq!(read(FILE, dir.path()).unwrap(), ClusterLevel(level));
+            refuse_newer(dir.path()).unwrap();
+        }
+    }
 
     /// covers: P-14
     #[test]

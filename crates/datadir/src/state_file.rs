@@ -12,6 +12,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _};
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use ferrod_env::DiskFile as _;
@@ -92,8 +93,18 @@ impl StateFile {
     /// # Errors
     /// If it cannot be written. It then has the earlier contents or these.
     pub fn write<T: Serialize>(&self, dir: &Path, value: &T) -> io::Result<()> {
+        self.write_version(dir, *versions_of(self.name).start(), value)
+    }
+
+    /// Like [`StateFile::write`], for a file that has several versions.
+    pub(crate) fn write_version<T: Serialize>(
+        &self,
+        dir: &Path,
+        version: u32,
+        value: &T,
+    ) -> io::Result<()> {
         let (path, spare) = (self.path(dir), self.spare_path(dir));
-        let bytes = self.encode(value)?;
+        let bytes = self.encode(version, value)?;
         write_over(&spare, &bytes)?.sync_all()?;
         if !exchange(&spare, &path)? {
             fs::rename(&spare, &path)?;
@@ -121,19 +132,19 @@ impl StateFile {
         dir.join(format!("{}.tmp", self.name))
     }
 
-    fn encode<T: Serialize>(&self, value: &T) -> io::Result<Vec<u8>> {
+    fn encode<T: Serialize>(&self, version: u32, value: &T) -> io::Result<Vec<u8>> {
         let body = serde_json::to_vec_pretty(value)?;
         let sum = crc32c::crc32c(&body);
-        let mut bytes =
-            format!("ferrod {} {} {sum:08x}\n", self.name, version_of(self.name)).into_bytes();
+        let mut bytes = format!("ferrod {} {version} {sum:08x}\n", self.name).into_bytes();
         bytes.extend(body);
         Ok(bytes)
     }
 
     /// The JSON text, if the first line and the checksum are right.
     fn body<'b>(&self, bytes: &'b [u8]) -> Option<&'b [u8]> {
-        let magic = format!("ferrod {} {} ", self.name, version_of(self.name));
-        let rest = bytes.strip_prefix(magic.as_bytes())?;
+        let magic = |version| format!("ferrod {} {version} ", self.name);
+        let rest = versions_of(self.name)
+            .find_map(|version| bytes.strip_prefix(magic(version).as_bytes()))?;
         let (sum, rest) = rest.split_at_checked(8)?;
         let body = rest.strip_prefix(b"\n")?;
         let sum = u32::from_str_radix(std::str::from_utf8(sum).ok()?, 16).ok()?;
@@ -141,11 +152,13 @@ impl StateFile {
     }
 }
 
-/// Earlier releases ignore an unknown file with version 1. They must not ignore a verdict.
-fn version_of(name: &str) -> u32 {
+/// Earlier releases ignore an unknown file with version 1. They must not ignore a verdict, or a
+/// level above theirs.
+fn versions_of(name: &str) -> RangeInclusive<u32> {
     match name {
-        crate::layout::DIFFERS => 2,
-        _ => 1,
+        crate::layout::DIFFERS => 2..=2,
+        crate::layout::LEVEL => 1..=2,
+        _ => 1..=1,
     }
 }
 
@@ -156,7 +169,7 @@ fn has_newer_version(name: &str, bytes: &[u8]) -> bool {
         let word = rest.split(u8::is_ascii_whitespace).next()?;
         std::str::from_utf8(word).ok()?.parse::<u32>().ok()
     };
-    version().is_some_and(|version| version > version_of(name))
+    version().is_some_and(|version| version > *versions_of(name).end())
 }
 
 pub(crate) fn newer_version(path: &Path) -> io::Error {

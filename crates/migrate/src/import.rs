@@ -127,6 +127,8 @@ fn copy_into<T>(
         ..LmdbOptions::for_quota(size)
     };
     let backend = Lmdb::open(&layout::backend_dir(member_dir), options).map_err(Error::storage)?;
+    // Rounded to pages, the rows might exceed the quota that they came from.
+    backend.allow_packed();
     let backend: Arc<dyn Backend> = Arc::new(backend);
     let imported = copy(&*backend)?;
     let used_bytes = backend.sizes().map_err(Error::storage)?.used_bytes;

@@ -110,6 +110,7 @@ impl Restore {
     pub fn create_database(&self) -> Result<Arc<dyn Backend>, Error> {
         let dir = layout::backend_dir(self.new.member());
         let backend = Lmdb::open(&dir, tool_backend_options()).map_err(Error::storage)?;
+        backend.allow_packed();
         Ok(Arc::new(backend))
     }
 

@@ -18,6 +18,9 @@ use std::sync::Arc;
 
 pub use compat::*;
 #[cfg(feature = "lmdb")]
+#[doc(hidden)]
+pub use lmdb::check_pieces;
+#[cfg(feature = "lmdb")]
 pub use lmdb::{CheckDepth, Checked, DefragProgress, Lmdb, LmdbOptions, RecoveredState};
 pub use memory::{BrokenCommit, Memory};
 
@@ -172,6 +175,21 @@ pub type Row<'s> = (&'s [u8], &'s [u8]);
 /// Rows in key order, read one by one.
 pub type RowsFrom<'s> = Box<dyn Iterator<Item = Result<Row<'s>, Error>> + 's>;
 
+/// Rows in key order, each of which is valid until the next one is read.
+pub trait RowCursor {
+    /// Returns the next row.
+    ///
+    /// # Errors
+    /// [`Error::Corrupt`] if the row's checksum does not match.
+    fn next_row(&mut self) -> Result<Option<Row<'_>>, Error>;
+}
+
+impl RowCursor for RowsFrom<'_> {
+    fn next_row(&mut self) -> Result<Option<Row<'_>>, Error> {
+        self.next().transpose()
+    }
+}
+
 /// Called by [`ReadTxn::scan`] with key and value. `Break` ends the scan.
 pub type Visitor<'v> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'v;
 
@@ -285,6 +303,15 @@ pub trait Backend: Send + Sync + std::fmt::Debug + 'static {
         true
     }
 
+    /// Allows format 3, also for the snapshots that are received from now on: long rows are packed
+    /// into pages, and values may be compressed with LZ4. The first such row records that durably.
+    fn allow_packed(&self) {}
+
+    /// Returns whether the store has format 3, or [may get it](Backend::allow_packed).
+    fn may_pack(&self) -> bool {
+        false
+    }
+
     /// Returns whether recent reads had to wait for the disk.
     fn is_cold(&self) -> bool {
         false
@@ -340,6 +367,9 @@ pub trait Incoming: Send + std::fmt::Debug {
         Ok(())
     }
 
+    /// Like [`Backend::allow_packed`], for the snapshot.
+    fn allow_packed(&mut self) {}
+
     /// Verifies all rows that were written, and makes the snapshot durable.
     ///
     /// # Errors
@@ -348,12 +378,28 @@ pub trait Incoming: Send + std::fmt::Debug {
 }
 
 /// The whole store as of one commit. It never changes.
+///
+/// A row that is stored in pieces takes memory for as long as it is borrowed. So read many rows of
+/// [`Bucket::Key`] with [`ReadTxn::read`], [`ReadTxn::cursor`] or [`ReadTxn::scan`].
 pub trait ReadTxn: Send {
     /// Returns the value of a row.
     ///
     /// # Errors
     /// [`Error::Corrupt`] if the row's checksum does not match.
     fn get(&self, bucket: Bucket, key: &[u8]) -> Result<Option<&[u8]>, Error>;
+
+    /// Like [`ReadTxn::get`]. A row that is stored in pieces is put together in the buffer.
+    ///
+    /// # Errors
+    /// Like [`ReadTxn::get`].
+    fn read<'b>(
+        &'b self,
+        bucket: Bucket,
+        key: &[u8],
+        _buffer: &'b mut Vec<u8>,
+    ) -> Result<Option<&'b [u8]>, Error> {
+        self.get(bucket, key)
+    }
 
     /// Visits the rows with `low <= key < high` in key order, or all rows from `low` on if there is
     /// no `high`.
@@ -387,6 +433,14 @@ pub trait ReadTxn: Send {
     /// # Errors
     /// [`Error::Backend`].
     fn rows_from<'s>(&'s self, bucket: Bucket, low: &[u8]) -> Result<RowsFrom<'s>, Error>;
+
+    /// Like [`ReadTxn::rows_from`], with memory for only one row.
+    ///
+    /// # Errors
+    /// [`Error::Backend`].
+    fn cursor<'s>(&'s self, bucket: Bucket, low: &[u8]) -> Result<Box<dyn RowCursor + 's>, Error> {
+        Ok(Box::new(self.rows_from(bucket, low)?))
+    }
 
     /// Returns the number of rows in the bucket without reading them.
     ///

@@ -1,5 +1,6 @@
 //! Evaluates a range read, in the same steps and order as etcd.
 
+mod output;
 mod sequential_rows;
 mod sort_value;
 mod top_rows;
@@ -9,23 +10,23 @@ use std::ops::ControlFlow;
 
 use crate::backend::{Bucket, ReadTxn};
 use crate::change::Change;
-use crate::index::{Direction, Index, KeyRecord, SplitKey};
+use crate::index::{Direction, Index, KeyRecord};
 use crate::overlay::Overlay;
 use crate::query::{RangeQuery, RowRef, SortTarget};
 use crate::revision::encode_revision;
 use crate::row::KeyValue;
-use crate::stored_row::{self, StoredRow, is_compressed};
+use crate::stored_row::{self, Codec, StoredRow, VALUE_BYTES_MIN, is_compressed};
 use crate::{Error, KeyRange, Revision, WorkLimit};
 use sequential_rows::SequentialRows;
-use sort_value::SortValue;
-use top_rows::{Fetched, TopRows};
+use top_rows::TopRows;
+
+pub use output::RowBuffer;
+pub(crate) use output::{Output, Sink};
 
 /// The cost of reading a row in key order, in bytes copied.
 const ROW_COST: u64 = 512;
 /// The cost of searching a row that may be anywhere in the backend.
 const SEARCH_COST: u64 = 2 << 10;
-/// The cost of decompressing a byte.
-const EXPANSION_COST: u64 = 4;
 /// Rows of a range that the disk reads at the same time.
 const READ_AHEAD_ROWS: usize = 32;
 
@@ -41,17 +42,18 @@ pub(crate) struct ViewRows<'a> {
 }
 
 impl<'a> ViewRows<'a> {
-    /// Returns the row that a change wrote. No compaction of the view may have dropped it. A
-    /// compressed row is expanded into `buffer`.
+    /// Returns the row that a change wrote. No compaction of the view may have dropped it. A row in
+    /// pieces is put together in `joined`, and a compressed one is expanded into `buffer`.
     pub(crate) fn get<'b>(
         &self,
         revision: Revision,
+        joined: &'b mut Vec<u8>,
         buffer: &'b mut Vec<u8>,
     ) -> Result<&'b [u8], Error>
     where
         'a: 'b,
     {
-        plain(revision, self.stored(revision)?, buffer)
+        plain(revision, self.stored(revision, joined)?, buffer)
     }
 
     /// Returns whether reading this row may have to wait for the disk.
@@ -67,7 +69,10 @@ impl<'a> ViewRows<'a> {
     }
 
     /// Returns the row as it is stored.
-    fn stored(&self, revision: Revision) -> Result<&'a [u8], Error> {
+    fn stored<'b>(&self, revision: Revision, joined: &'b mut Vec<u8>) -> Result<&'b [u8], Error>
+    where
+        'a: 'b,
+    {
         let found = if revision.main > self.flushed {
             let own = self
                 .own
@@ -82,7 +87,7 @@ impl<'a> ViewRows<'a> {
             }
         } else {
             match self.read_txn {
-                Some(read_txn) => read_txn.get(Bucket::Key, &encode_revision(revision))?,
+                Some(read_txn) => read_txn.read(Bucket::Key, &encode_revision(revision), joined)?,
                 None => None,
             }
         };
@@ -107,9 +112,6 @@ pub(crate) fn corrupt(revision: Revision, reason: &'static str) -> Error {
     }
 }
 
-/// Receives the rows of the result.
-pub(crate) type Sink<'s> = dyn FnMut(RowRef<'_>) + 's;
-
 /// A range read whose revision is resolved.
 pub(crate) struct Evaluation<'a> {
     pub(crate) index: &'a Index,
@@ -121,17 +123,17 @@ pub(crate) struct Evaluation<'a> {
 }
 
 impl<'a> Evaluation<'a> {
-    /// Passes the rows to `sink`, and returns the count and whether the limit cut off rows.
+    /// Passes the rows to `output`, and returns the count and whether the limit cut off rows.
     pub(crate) fn run(
         &self,
         scratch: &mut Vec<u8>,
-        sink: &mut Sink<'_>,
+        output: &mut Output<'_>,
     ) -> Result<(i64, bool), Error> {
         if let KeyRange::Single(_) = self.query.range
             && !self.query.count_only
         {
             // A single key needs no count of its own: the read returns 0 or 1.
-            return self.read(scratch, sink);
+            return self.read(scratch, output);
         }
         let count = self.count()?;
         if self.query.count_only {
@@ -141,7 +143,7 @@ impl<'a> Evaluation<'a> {
         if self.work_limit.is_urgent() {
             self.work_limit.expect(self.likely_bytes(count))?;
         }
-        let (_seen, more) = self.read(scratch, sink)?;
+        let (_seen, more) = self.read(scratch, output)?;
         Ok((count as i64, more))
     }
 
@@ -166,7 +168,7 @@ impl<'a> Evaluation<'a> {
         })
     }
 
-    /// Returns the bytes of the result if its rows have the average length of the range.
+    /// Returns the cost of copying and expanding the result, if its rows have the average length of the range.
     fn likely_bytes(&self, count: u64) -> u64 {
         /// Fewer rows are not worth an estimate.
         const FEW: u64 = 100;
@@ -175,14 +177,16 @@ impl<'a> Evaluation<'a> {
             return 0;
         }
         let totals = self.index.totals_of(self.query.range);
-        rows.saturating_mul(totals.live_bytes.checked_div(totals.live).unwrap_or(0))
+        let average = totals.live_bytes.checked_div(totals.live).unwrap_or(0);
+        let expansion = u64::from(average >= VALUE_BYTES_MIN as u64) * Codec::Lz4.expansion_cost();
+        rows.saturating_mul(ROW_COST + average * (1 + expansion))
     }
 
     /// Returns the number of visited keys, and whether the limit cut off rows.
-    fn read(&self, scratch: &mut Vec<u8>, sink: &mut Sink<'_>) -> Result<(i64, bool), Error> {
+    fn read(&self, scratch: &mut Vec<u8>, output: &mut Output<'_>) -> Result<(i64, bool), Error> {
         match self.query.key_order() {
-            Some(direction) => self.stream(direction, scratch, sink),
-            None => self.sort(scratch, sink),
+            Some(direction) => self.stream(direction, scratch, output),
+            None => self.sort(scratch, output),
         }
     }
 
@@ -192,7 +196,7 @@ impl<'a> Evaluation<'a> {
         &self,
         direction: Direction,
         scratch: &mut Vec<u8>,
-        sink: &mut Sink<'_>,
+        output: &mut Output<'_>,
     ) -> Result<(i64, bool), Error> {
         let (mut seen, mut left, mut more) = (0, self.query.rows_max(), false);
         let mut rows = SequentialRows::new(self.rows);
@@ -222,36 +226,39 @@ impl<'a> Evaluation<'a> {
                 }
             }
             if let Some((key, record)) = next {
-                result = self.emit(key.joined(&mut buffer), record, &mut rows, scratch, sink);
+                result = self.emit(key.joined(&mut buffer), record, &mut rows, scratch, output);
             }
             continue_if(result.is_ok())
         });
         result?;
         for (key, record) in announced {
-            self.emit(key.joined(&mut buffer), record, &mut rows, scratch, sink)?;
+            self.emit(key.joined(&mut buffer), record, &mut rows, scratch, output)?;
         }
         Ok((seen, more))
     }
 
     /// Returns the rows in any other order: fetches all of them, sorts them, and then cuts them to
     /// the limit. Returns the number of visited keys.
-    fn sort(&self, scratch: &mut Vec<u8>, sink: &mut Sink<'_>) -> Result<(i64, bool), Error> {
+    fn sort(&self, scratch: &mut Vec<u8>, output: &mut Output<'_>) -> Result<(i64, bool), Error> {
         let (mut seen, fetch_max) = (0, self.fetch_max());
-        let mut top = TopRows::new(self.query);
         let mut rows = SequentialRows::new(self.rows);
+        let mut read_value =
+            |record, value: &mut Vec<u8>| self.read_value(record, &mut rows, scratch, value);
+        let mut top = TopRows::new(self.query, &mut read_value);
+        let search_cost = u64::from(self.query.target == SortTarget::Value) * SEARCH_COST;
         let mut result = Ok(());
         let (range, at) = (self.query.range, self.at);
         self.index.walk(range, at, Direction::Up, |key, record| {
             seen += 1;
             result = self.work_limit.spend(ROW_COST);
             if result.is_ok() && self.query.admits(record.main, record.create) {
-                let fetched = self.fetch(key, record, &mut rows);
-                result = fetched.map(|row| top.offer(row));
+                let spent = self.work_limit.spend(search_cost);
+                result = spent.and_then(|()| top.offer(key, record));
             }
             continue_if(result.is_ok() && seen < fetch_max)
         });
         result?;
-        let (sorted, more) = top.finish();
+        let (sorted, more) = top.finish()?;
         let mut buffer = Vec::new();
         for row in sorted {
             self.work_limit.spend(SEARCH_COST)?;
@@ -260,7 +267,7 @@ impl<'a> Evaluation<'a> {
                 row.record,
                 &mut rows,
                 scratch,
-                sink,
+                output,
             )?;
         }
         Ok((seen as i64, more))
@@ -275,31 +282,35 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    fn fetch(
+    /// Replaces the content of `value` with that of a row, for a sort.
+    fn read_value(
         &self,
-        key: SplitKey<'a>,
         record: KeyRecord,
         rows: &mut SequentialRows<'a>,
-    ) -> Result<Fetched<'a>, Error> {
-        let value = if self.query.target == SortTarget::Value {
-            self.work_limit.spend(SEARCH_COST)?;
-            let value = SortValue::of(self.stored(record, rows)?);
-            value.map_err(|reason| corrupt(record.revision(), reason))?
-        } else {
-            SortValue::NONE
-        };
-        Ok(Fetched { key, record, value })
+        scratch: &mut Vec<u8>,
+        value: &mut Vec<u8>,
+    ) -> Result<(), Error> {
+        self.work_limit.spend_alone(record.bytes.into())?;
+        let revision = record.revision();
+        let row = KeyValue::decode(plain(revision, self.stored(record, rows)?, scratch)?);
+        let row = row.ok_or_else(|| corrupt(revision, "row is not a key-value"))?;
+        row.value.clone_into(value);
+        Ok(())
     }
 
     /// Reads a stored row, if the limit allows it.
-    fn stored(&self, record: KeyRecord, rows: &mut SequentialRows<'a>) -> Result<&'a [u8], Error> {
+    fn stored<'r>(
+        &self,
+        record: KeyRecord,
+        rows: &'r mut SequentialRows<'a>,
+    ) -> Result<&'r [u8], Error> {
         if !self.work_limit.may_wait() && self.rows.is_cold(record.revision()) {
             self.work_limit.give_up()?;
         }
         let stored = rows.get(record.revision())?;
-        if is_compressed(stored) {
+        if let Some(codec) = Codec::of(stored) {
             self.work_limit
-                .spend_alone(EXPANSION_COST * u64::from(record.bytes))?;
+                .spend_alone(codec.expansion_cost() * u64::from(record.bytes))?;
         }
         Ok(stored)
     }
@@ -310,10 +321,16 @@ impl<'a> Evaluation<'a> {
         record: KeyRecord,
         rows: &mut SequentialRows<'a>,
         scratch: &mut Vec<u8>,
-        sink: &mut Sink<'_>,
+        output: &mut Output<'_>,
     ) -> Result<(), Error> {
         let encoded = if !self.query.keys_only {
-            plain(record.revision(), self.stored(record, rows)?, scratch)?
+            let stored = self.stored(record, rows)?;
+            if let Output::Buffer(buffer) = output
+                && is_compressed(stored)
+            {
+                return self.expand_into(*buffer, record.revision(), stored);
+            }
+            plain(record.revision(), stored, scratch)?
         } else {
             // Made from the index, which does not know the lease. etcd includes the lease only if
             // the order depends on values, for which the row must be read anyway.
@@ -339,8 +356,28 @@ impl<'a> Evaluation<'a> {
             scratch
         };
         self.work_limit.spend(ROW_COST + encoded.len() as u64)?;
-        sink(row_ref(key, record, encoded));
+        match output {
+            Output::Sink(visit) => visit(row_ref(key, record, encoded)),
+            Output::Buffer(buffer) => {
+                if let Some(out) = buffer.begin_row(key, encoded.len()) {
+                    out.extend_from_slice(encoded);
+                }
+            }
+        }
         Ok(())
+    }
+
+    fn expand_into(
+        &self,
+        buffer: &mut dyn RowBuffer,
+        revision: Revision,
+        stored: &[u8],
+    ) -> Result<(), Error> {
+        let damaged = |reason| corrupt(revision, reason);
+        let row = StoredRow::decode(stored).map_err(damaged)?;
+        self.work_limit.spend(ROW_COST + row.plain_len() as u64)?;
+        let out = buffer.begin_row(row.head.key, row.plain_len());
+        out.map_or(Ok(()), |out| row.append_plain(out).map_err(damaged))
     }
 }
 

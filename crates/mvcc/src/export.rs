@@ -16,7 +16,7 @@ use crate::backend::{Bucket, ReadTxn};
 use crate::key_space::DELETES_PENDING_MAX;
 use crate::meta::Marks;
 use crate::pause::PauseId;
-use crate::stored_row::{self, Damage, StoredRow, compress, is_compressed};
+use crate::stored_row::{self, Codec, Damage, StoredRow, compress, recompress};
 use crate::view::SharedState;
 use crate::{EntryId, Error, RecordKey, Views};
 
@@ -32,6 +32,7 @@ pub struct Export {
     /// Number of rows in [`Bucket::Key`].
     rows: usize,
     compresses: bool,
+    may_pack: bool,
     /// The key of the next row to visit, and the key at which to stop.
     low: Vec<u8>,
     high: Vec<u8>,
@@ -75,6 +76,7 @@ impl Views {
         };
         let mut export = Export {
             compresses: shared.compresses.load(Ordering::Relaxed),
+            may_pack: shared.all_may_pack.load(Ordering::Acquire),
             shared,
             pause,
             head: ExportHead {
@@ -151,6 +153,12 @@ impl Export {
         self.compresses
     }
 
+    /// Returns whether these rows may need format 3, because it was [allowed](Views::allow_packed)
+    /// when the export began.
+    pub fn may_pack(&self) -> bool {
+        self.may_pack
+    }
+
     /// Like [`Export::step`], with rows in a form that only an [`Import`](crate::Import) can read.
     ///
     /// # Errors
@@ -163,8 +171,13 @@ impl Export {
         if !self.compresses {
             return self.step(bytes_max, visit);
         }
+        let codec = Codec::preferred(self.may_pack);
         self.scan(bytes_max, |key, stored| {
-            let compressed = (!is_compressed(stored)).then(|| compress(stored)).flatten();
+            let compressed = match (Codec::of(stored), codec) {
+                (None, _) => compress(stored, codec),
+                (Some(Codec::Lz4), Codec::Zstd) => Some(recompress(stored, codec)?),
+                (Some(_), _) => None,
+            };
             let row = compressed.as_deref().unwrap_or(stored);
             visit(key, row);
             Ok(key.len() + row.len())

@@ -14,7 +14,7 @@ use crate::backend::{Op, RolledBack, Room, WriteBatch};
 use crate::flush_channel::{Flushed, SmallRow, ToFlusher};
 use crate::meta::{CONSISTENT_INDEX, FINISHED_COMPACTION, TERM, compaction_row, number_row};
 use crate::options::KeySpaceOptions;
-use crate::stored_row::compress_summed;
+use crate::stored_row::{Codec, compress_summed};
 use crate::view::{SharedState, View};
 use crate::{Bucket, Error};
 use deletes::Deletes;
@@ -279,8 +279,13 @@ impl Flusher {
         if self.may_delete() && self.shared.backend.room(0)? != Room::None {
             deleted = self.add_deletes(&mut changes.ops, self.step_rows().min(STEP_ROWS_MIN));
         }
-        if !self.commit(&changes)? {
-            deleted = Deleted::default();
+        // The neighbours of a long row are rewritten with its delete, so fewer deletes may still fit.
+        while !self.commit(&changes)? {
+            changes.ops.clear();
+            deleted = match deleted.rows / 4 {
+                0 => Deleted::default(),
+                fewer => self.add_deletes(&mut changes.ops, fewer),
+            };
         }
         self.stalled = !deleted.is_step();
         Ok(FlushProgress {
@@ -300,7 +305,7 @@ impl Flusher {
         Ok((backend.room(self.commit_bytes(few))?, few))
     }
 
-    /// Returns the maximum that a commit writes: rows with their pages, a page for each deleted
+    /// Returns about the most that a commit writes: rows with their pages, a page for each deleted
     /// row, and the branch pages above these.
     fn commit_bytes(&self, delete_rows_max: usize) -> u64 {
         const PAGE_BYTES: usize = 4096;
@@ -321,13 +326,15 @@ impl Flusher {
     fn add_rows(&self, view: &View, ops: &mut Vec<Op>) -> usize {
         let mut bytes = 0;
         let compresses = self.shared.compresses.load(Ordering::Relaxed);
+        let all_may_pack = self.shared.all_may_pack.load(Ordering::Acquire);
+        let codec = Codec::preferred(all_may_pack || self.shared.backend.may_pack());
         // On a full disk the format may not be raised yet. Then the rows stay plain.
         let allowed = LazyCell::new(|| self.shared.backend.allow_compressed().is_ok());
         view.overlay
             .visit(self.revision + 1, view.revision, |key, row| {
                 let encoded = &row.encoded;
                 bytes += encoded.len();
-                let compress = || compress_summed(encoded, || row.checksum);
+                let compress = || compress_summed(encoded, codec, || row.checksum);
                 let compressed = compresses.then(compress).flatten();
                 ops.push(Op::Append {
                     bucket: Bucket::Key,

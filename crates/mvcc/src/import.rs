@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::backend::{Backend, Bucket, Incoming, Op, WriteBatch};
 use crate::meta::{CONSISTENT_INDEX, TERM, number_row};
-use crate::stored_row::{StoredRow, compress, is_compressed};
+use crate::stored_row::{Codec, StoredRow, compress};
 use crate::{EntryId, Error, RecordKey};
 
 /// Number of bytes that are written together: so few that they are still in the processor's cache
@@ -23,7 +23,9 @@ pub struct Import {
     index_seen: bool,
     term_seen: bool,
     compresses: bool,
-    has_compressed: bool,
+    preferred: Codec,
+    /// The codecs that the format was raised for.
+    allowed: Vec<Codec>,
     row_bytes_max: usize,
 }
 
@@ -41,12 +43,14 @@ impl Import {
             index_seen: false,
             term_seen: false,
             compresses: false,
-            has_compressed: false,
+            preferred: Codec::preferred(backend.may_pack()),
+            allowed: Vec::new(),
             row_bytes_max: usize::MAX,
         })
     }
 
-    /// Compresses the values of plain rows. The store then has format 2.
+    /// Compresses the values of plain rows. The store then has format 2, or 3 if the backend
+    /// [may pack](Backend::may_pack).
     #[must_use]
     pub fn compressing(self) -> Import {
         Import {
@@ -74,10 +78,10 @@ impl Import {
             Bucket::Key => {
                 check_row(&key, &value, self.row_bytes_max)?;
                 if self.compresses {
-                    value = compress(&value).unwrap_or(value);
+                    value = compress(&value, self.preferred).unwrap_or(value);
                 }
-                if is_compressed(&value) && !std::mem::replace(&mut self.has_compressed, true) {
-                    self.incoming.allow_compressed()?;
+                if let Some(codec) = Codec::of(&value) {
+                    self.allow(codec)?;
                 }
             }
             Bucket::Meta => self.check_applied(&key, &value),
@@ -110,6 +114,17 @@ impl Import {
         }
         self.write()?;
         self.incoming.finish()
+    }
+
+    fn allow(&mut self, codec: Codec) -> Result<(), Error> {
+        if !self.allowed.contains(&codec) {
+            if codec == Codec::Lz4 {
+                self.incoming.allow_packed();
+            }
+            self.incoming.allow_compressed()?;
+            self.allowed.push(codec);
+        }
+        Ok(())
     }
 
     fn check_applied(&mut self, key: &[u8], value: &[u8]) {

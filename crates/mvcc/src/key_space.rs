@@ -156,6 +156,7 @@ impl KeySpace {
             written_bytes: AtomicU64::new(0),
             has_resumed,
             compresses: AtomicBool::new(false),
+            all_may_pack: AtomicBool::new(false),
             unflushed_bytes: AtomicUsize::new(0),
             sizes_before_commit: Mutex::default(),
             flush_bytes: AtomicUsize::new(options.flush_bytes),

@@ -78,6 +78,7 @@ pub use compaction_hashes::CompactionHasher;
 pub use compat::*;
 pub use entry_id::EntryId;
 pub use error::Error;
+pub use evaluate::RowBuffer;
 pub use export::{Export, ExportHead};
 pub use flusher::{FlushProgress, Flusher, Wake};
 pub use hash_kv::HashKv;
@@ -90,6 +91,8 @@ pub use query::{RangeQuery, RangeResult, RowRef, SortOrder, SortTarget};
 pub use reader::{Budget, ChangeRef, Reader};
 pub use revision::{RecordKey, Revision};
 pub use row::KeyValue;
+#[doc(hidden)]
+pub use stored_row::check_stored_row;
 pub use usage::Usage;
 pub use view::{AwaitedDeletes, View, Views};
 pub use work_limit::WorkLimit;

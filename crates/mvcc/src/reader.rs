@@ -10,7 +10,7 @@ use std::sync::atomic::{Ordering, fence};
 pub use history::{Budget, ChangeRef};
 
 use crate::backend::ReadTxn;
-use crate::evaluate::{Evaluation, Sink, ViewRows, row_ref};
+use crate::evaluate::{Evaluation, Output, RowBuffer, Sink, ViewRows, row_ref};
 use crate::query::{RangeQuery, RangeResult, RowRef};
 use crate::view::{View, Views};
 use crate::{Error, WorkLimit};
@@ -93,6 +93,28 @@ impl Reader {
         query: &RangeQuery<'_>,
         sink: &mut Sink<'_>,
     ) -> Result<RangeResult, Error> {
+        self.evaluate(view, query, &mut Output::Sink(sink))
+    }
+
+    /// Like [`Reader::range`], but compressed rows are expanded straight into `buffer`.
+    ///
+    /// # Errors
+    /// Like [`Reader::range`]. The content of the buffer must not be used then.
+    pub fn range_into(
+        &mut self,
+        view: &View,
+        query: &RangeQuery<'_>,
+        buffer: &mut dyn RowBuffer,
+    ) -> Result<RangeResult, Error> {
+        self.evaluate(view, query, &mut Output::Buffer(buffer))
+    }
+
+    fn evaluate(
+        &mut self,
+        view: &View,
+        query: &RangeQuery<'_>,
+        output: &mut Output<'_>,
+    ) -> Result<RangeResult, Error> {
         let mut newer: Option<Arc<View>> = None;
         loop {
             let view = newer.as_deref().unwrap_or(view);
@@ -109,7 +131,7 @@ impl Reader {
                 at,
                 work_limit: &self.work_limit,
             };
-            let (count, more) = evaluation.run(&mut scratch, sink)?;
+            let (count, more) = evaluation.run(&mut scratch, output)?;
             self.scratch = scratch;
             return Ok(RangeResult {
                 count,
@@ -150,7 +172,8 @@ impl Reader {
                 self.work_limit.give_up()?;
             }
             let mut scratch = std::mem::take(&mut self.scratch);
-            let encoded = self.rows(view).get(record.revision(), &mut scratch)?;
+            let (rows, mut joined) = (self.rows(view), Vec::new());
+            let encoded = rows.get(record.revision(), &mut joined, &mut scratch)?;
             let found = found(row_ref(key, record, encoded));
             self.scratch = scratch;
             return Ok(Some(found));

@@ -1,46 +1,39 @@
 //! The row of a key as the backend has it: plain, or with a compressed value.
 //!
-//! A plain row is an encoded `KeyValue`. A compressed one, which needs format 2, begins with a byte
-//! that no protobuf message can begin with:
+//! A plain row is an encoded `KeyValue`. A compressed one begins with the byte of its [`Codec`],
+//! which no protobuf message can begin with:
 //!
 //! ```text
-//! 0x07 | CRC-32C of the plain row, 4 bytes, little endian | length of the value, varint
-//!      | length of the head, varint | head: the KeyValue without its value | the value, one zstd frame
+//! codec | CRC-32C of the plain row, 4 bytes, little endian | length of the value, varint
+//!       | length of the head, varint | head: the KeyValue without its value | the compressed value
 //! ```
 //!
 //! Each value is compressed alone. With a shared dictionary, the size of one user's row would tell
 //! something about the values of others.
+//!
+//! The backend verifies the stored bytes at each read. The checksum of the plain row is there for the
+//! key index, and only the scrub verifies it.
 
+mod codec;
+mod round_trip;
 #[cfg(test)]
 mod tests;
 
-use std::cell::RefCell;
+use bytes::{Bytes, BytesMut};
 
-use bytes::Bytes;
-use zstd::zstd_safe::{CCtx, DCtx};
-
+pub(crate) use self::codec::Codec;
+pub use self::round_trip::check_stored_row;
 use crate::row::{KeyValue, put_varint, read_bytes, read_varint, varint_len};
 
-const COMPRESSED: u8 = 0x07;
-/// The levels of zstd. The negative one has no entropy coding, whose tables would take most of the
-/// time of a short value and save a twentieth of it.
-const LEVEL: i32 = 1;
-const SHORT_LEVEL: i32 = -1;
-const SHORT_BYTES: usize = 2048;
 /// Shorter values gain too little.
-const VALUE_BYTES_MIN: usize = 512;
+pub(crate) const VALUE_BYTES_MIN: usize = 512;
 /// Longer values stay plain, so that no frame may expand to more.
 const VALUE_BYTES_MAX: usize = 16 << 20;
-/// A row is only compressed if that saves this fraction of it.
-const SAVING_MIN: usize = 8;
-
-thread_local! {
-    static COMPRESSOR: RefCell<CCtx<'static>> = RefCell::new(CCtx::create());
-    static DECOMPRESSOR: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
-}
 
 /// Why a stored row cannot be read.
 pub(crate) type Damage = &'static str;
+
+const DAMAGED: Damage = "compressed value is damaged";
 
 /// A stored row, decoded as far as that is possible without decompressing it.
 #[derive(Debug, Clone, Copy)]
@@ -54,6 +47,7 @@ pub(crate) struct StoredRow<'s> {
 enum Form<'s> {
     Plain(&'s [u8]),
     Compressed {
+        codec: Codec,
         checksum: u32,
         value_len: usize,
         frame: &'s [u8],
@@ -62,19 +56,20 @@ enum Form<'s> {
 
 impl<'s> StoredRow<'s> {
     pub(crate) fn decode(stored: &'s [u8]) -> Result<Self, Damage> {
-        let Some((&COMPRESSED, rest)) = stored.split_first() else {
+        let Some(codec) = Codec::of(stored) else {
             let head = KeyValue::decode(stored).ok_or("row is not a key-value")?;
             let form = Form::Plain(stored);
             return Ok(Self { head, form });
         };
-        Self::decode_compressed(rest).ok_or("compressed row has a wrong head")
+        Self::decode_compressed(codec, &stored[1..]).ok_or("compressed row has a wrong head")
     }
 
-    fn decode_compressed(stored: &'s [u8]) -> Option<Self> {
+    fn decode_compressed(codec: Codec, stored: &'s [u8]) -> Option<Self> {
         let (checksum, mut rest) = stored.split_first_chunk()?;
         let value_len = usize::try_from(read_varint(&mut rest)?).ok()?;
         let head = KeyValue::decode(read_bytes(&mut rest)?)?;
         let form = Form::Compressed {
+            codec,
             checksum: u32::from_le_bytes(*checksum),
             value_len,
             frame: rest,
@@ -105,32 +100,66 @@ impl<'s> StoredRow<'s> {
     where
         's: 'b,
     {
-        let (checksum, value_len, frame) = match self.form {
-            Form::Plain(row) => return Ok(row),
+        if let Form::Plain(row) = self.form {
+            return Ok(row);
+        }
+        buffer.resize(self.plain_len(), 0);
+        self.write_plain(buffer)?;
+        Ok(buffer)
+    }
+
+    /// Appends the plain row.
+    pub(crate) fn append_plain(&self, out: &mut BytesMut) -> Result<(), Damage> {
+        let start = out.len();
+        out.resize(start + self.plain_len(), 0);
+        self.write_plain(&mut out[start..])
+    }
+
+    /// Checks that a compressed row expands to the one that was written.
+    pub(crate) fn verify(&self, buffer: &mut Vec<u8>) -> Result<(), Damage> {
+        match self.form {
+            Form::Compressed { checksum, .. }
+                if crc32c::crc32c(self.plain(buffer)?) != checksum =>
+            {
+                Err(DAMAGED)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Fills `out`, which has the length of the plain row.
+    fn write_plain(&self, mut out: &mut [u8]) -> Result<(), Damage> {
+        match self.form {
+            Form::Plain(row) => out.copy_from_slice(row),
             Form::Compressed {
-                checksum,
+                codec,
                 value_len,
                 frame,
-            } => (checksum, value_len, frame),
-        };
-        buffer.clear();
-        buffer.reserve(self.plain_len());
-        self.head.encode_before_value(buffer, value_len);
-        let start = buffer.len();
-        // A frame that is longer than it claims finds no room.
-        buffer.resize(start + value_len, 0);
-        let room = &mut buffer[start..];
-        let written = DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(room, frame));
-        self.head.encode_after_value(buffer);
-        if written != Ok(value_len) || crc32c::crc32c(buffer) != checksum {
-            return Err("compressed value is damaged");
+                ..
+            } => {
+                self.head.encode_before_value(&mut out, value_len);
+                // A frame that is longer than it claims finds no room.
+                let (room, mut after) = out.split_at_mut(value_len);
+                if codec.expand(frame, room) != Some(value_len) {
+                    return Err(DAMAGED);
+                }
+                self.head.encode_after_value(&mut after);
+            }
         }
-        Ok(buffer)
+        Ok(())
     }
 }
 
 pub(crate) fn is_compressed(stored: &[u8]) -> bool {
-    stored.first() == Some(&COMPRESSED)
+    Codec::of(stored).is_some()
+}
+
+/// Returns a compressed row as it would be stored with another preferred codec.
+pub(crate) fn recompress(stored: &[u8], preferred: Codec) -> Result<Bytes, Damage> {
+    let (row, mut plain) = (StoredRow::decode(stored)?, Vec::new());
+    let plain = row.plain(&mut plain)?;
+    let compressed = compress_summed(plain, preferred, || row.checksum());
+    Ok(compressed.unwrap_or_else(|| Bytes::copy_from_slice(plain)))
 }
 
 /// Returns the plain form of a stored row. One that is plain already is not decoded.
@@ -142,12 +171,16 @@ pub(crate) fn plain<'b>(stored: &'b [u8], buffer: &'b mut Vec<u8>) -> Result<&'b
 }
 
 /// Compresses a plain row, if that is worth it.
-pub(crate) fn compress(plain: &[u8]) -> Option<Bytes> {
-    compress_summed(plain, || crc32c::crc32c(plain))
+pub(crate) fn compress(plain: &[u8], preferred: Codec) -> Option<Bytes> {
+    compress_summed(plain, preferred, || crc32c::crc32c(plain))
 }
 
 /// Like [`compress`], for a caller that knows the CRC-32C of the row.
-pub(crate) fn compress_summed(plain: &[u8], checksum: impl FnOnce() -> u32) -> Option<Bytes> {
+pub(crate) fn compress_summed(
+    plain: &[u8],
+    preferred: Codec,
+    checksum: impl FnOnce() -> u32,
+) -> Option<Bytes> {
     if plain.len() < VALUE_BYTES_MIN {
         return None;
     }
@@ -157,8 +190,7 @@ pub(crate) fn compress_summed(plain: &[u8], checksum: impl FnOnce() -> u32) -> O
         return None;
     }
     let head = KeyValue { value: &[], ..row };
-    let room = plain.len() - plain.len() / SAVING_MIN;
-    let mut stored = Vec::with_capacity(room);
+    let mut stored = Vec::with_capacity(plain.len());
     // A row from another program may be encoded in another way, and its bytes must not change.
     head.encode_before_value(&mut stored, value.len());
     let before = stored.len();
@@ -166,26 +198,22 @@ pub(crate) fn compress_summed(plain: &[u8], checksum: impl FnOnce() -> u32) -> O
     let is_usual = plain.len() == stored.len() + value.len()
         && plain.starts_with(&stored[..before])
         && plain.ends_with(&stored[before..]);
+    if !is_usual {
+        return None;
+    }
     stored.clear();
-    stored.push(COMPRESSED);
+    stored.push(preferred as u8);
     stored.extend_from_slice(&checksum().to_le_bytes());
     put_varint(&mut stored, value.len() as u64);
     put_varint(&mut stored, head.encoded_len() as u64);
     head.encode(&mut stored);
     let start = stored.len();
-    if !is_usual || start >= room {
-        return None;
-    }
-    stored.resize(room, 0);
-    let frame = &mut stored[start..];
-    let level = if value.len() < SHORT_BYTES {
-        SHORT_LEVEL
-    } else {
-        LEVEL
-    };
-    // Fails if the frame does not fit.
-    let written = COMPRESSOR.with_borrow_mut(|zstd| zstd.compress(frame, value, level));
-    stored.truncate(start + written.ok()?);
+    stored.resize(plain.len(), 0);
+    let (codec, written) = preferred.attempts(plain.len()).find_map(|(codec, room)| {
+        Some((codec, codec.compress(value, stored.get_mut(start..room)?)?))
+    })?;
+    stored[0] = codec as u8;
+    stored.truncate(start + written);
     Some(stored.into())
 }
 

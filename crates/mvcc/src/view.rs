@@ -160,6 +160,13 @@ impl Views {
         self.shared.compresses.store(compresses, Ordering::Relaxed);
     }
 
+    /// Allows [format 3](Backend::allow_packed) from now on, in the backend and in exports for other
+    /// members. Older releases can read neither.
+    pub fn allow_packed(&self) {
+        self.shared.backend.allow_packed();
+        self.shared.all_may_pack.store(true, Ordering::Release);
+    }
+
     /// Lets the running exports that hold deletes without a limit fail as soon as a row waits for
     /// its deletion, because its space is needed.
     pub fn prefer_deletes(&self) {
@@ -273,6 +280,8 @@ pub(crate) struct SharedState {
     /// Whether the start has built the index from checkpoints.
     pub(crate) has_resumed: bool,
     pub(crate) compresses: AtomicBool,
+    /// Whether the other members read format 3. A restored backend may have it before that.
+    pub(crate) all_may_pack: AtomicBool,
     pub(crate) unflushed_bytes: AtomicUsize,
     /// The sizes of the backend before a commit whose rows still count as unflushed.
     pub(crate) sizes_before_commit: Mutex<Option<Sizes>>,

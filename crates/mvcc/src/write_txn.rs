@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 
 use crate::change::{Change, ChangeKind, Changes};
-use crate::evaluate::{Evaluation, Sink, ViewRows};
+use crate::evaluate::{Evaluation, Output, Sink, ViewRows};
 use crate::index::{Direction, IndexWrite, KeyRecord, RowFacts};
 use crate::overlay::{OverlayRow, OverlayRows};
 use crate::query::RangeQuery;
@@ -145,7 +145,7 @@ impl<'s> WriteTxn<'s> {
             at,
             work_limit,
         };
-        let (count, more) = evaluation.run(&mut scratch, sink)?;
+        let (count, more) = evaluation.run(&mut scratch, &mut Output::Sink(sink))?;
         self.scratch = scratch;
         Ok(RangeResult {
             count,
@@ -266,8 +266,8 @@ impl<'s> WriteTxn<'s> {
             return Ok(row.encoded.clone());
         }
         self.space.read_txn()?;
-        let mut buffer = Vec::new();
-        let row = self.rows().get(revision, &mut buffer)?;
+        let (mut joined, mut buffer) = (Vec::new(), Vec::new());
+        let row = self.rows().get(revision, &mut joined, &mut buffer)?;
         Ok(Bytes::copy_from_slice(row))
     }
 

@@ -26,6 +26,22 @@ impl PeerContext {
         }
     }
 
+    /// Lets the next snapshot have format 3 if only etcd members hold the level below that. Otherwise
+    /// data that fit etcd's quota might exceed the same quota here.
+    pub(crate) fn allow_packed_beside_etcd(&self) {
+        let (directory, needed) = (&self.directory, ClusterLevel::PACKED_ROWS);
+        let peers = directory.all();
+        let is_etcd = |peer: &Peer| directory.kinds().is_etcd(peer.id);
+        // A member that joins may get its snapshot before it has met all others.
+        let agrees = |peer: &Peer| peer.offered_level().is_none_or(|offer| offer >= needed);
+        if directory.offered_level() >= needed
+            && peers.iter().any(|peer| is_etcd(peer))
+            && peers.iter().all(|peer| is_etcd(peer) || agrees(peer))
+        {
+            self.snapshots.backend.allow_packed();
+        }
+    }
+
     /// Notes the levels that a peer has told on a new connection, and checks them.
     ///
     /// # Errors

@@ -31,7 +31,7 @@ impl ClusterLevel {
     /// The highest level that this program supports.
     ///
     /// At level 2, all members stop at what they do not know, and programs of level 1 are kept out.
-    pub const SUPPORTED: ClusterLevel = ClusterLevel::ETCD_PEERS;
+    pub const SUPPORTED: ClusterLevel = ClusterLevel::PACKED_ROWS;
 
     /// From this level on, members compress values, write checkpoints of the key index, and compare
     /// large stores by digests.
@@ -40,6 +40,9 @@ impl ClusterLevel {
     /// From this level on, entries are applied exactly as etcd applies them, and so etcd may be a
     /// member. A state that comes from a running etcd has this level from its beginning.
     pub const ETCD_PEERS: ClusterLevel = ClusterLevel(4);
+
+    /// From this level on, databases and snapshots have format 3. The rules of applying stay the same.
+    pub const PACKED_ROWS: ClusterLevel = ClusterLevel(5);
 
     /// The request that raises a cluster to this level.
     #[must_use]
@@ -212,6 +215,16 @@ mod tests {
         assert_eq!(store.cluster().level(), ClusterLevel::FIRST);
         store.restore_skipped_level([&payload(ClusterLevel(2).to_request()).into()]);
         assert_eq!(store.cluster().level(), ClusterLevel(2));
+    }
+
+    #[test]
+    fn a_member_whose_state_came_from_an_etcd_agrees_with_those_of_level_5() {
+        let (mut store, _flusher) =
+            Store::open(Arc::new(Memory::new()), KeySpaceOptions::default()).unwrap();
+        store.adopt_level(ClusterLevel::ETCD_PEERS);
+        let before = store.summary();
+        store.adopt_level(ClusterLevel::PACKED_ROWS);
+        assert!(store.summary() == before);
     }
 
     #[test]

@@ -150,8 +150,8 @@ pub fn lives_compressed(ferrod: &Path, ferroctl: &Path) -> Result<()> {
     })
 }
 
-/// Below level 3, and with the flag, nothing is compressed, so that an earlier release can open the
-/// database.
+/// Below level 3, and with the flag, nothing is compressed, and below level 5 nothing is packed, so
+/// that an earlier release can open the database.
 ///
 /// # Errors
 /// If it has another format.
@@ -162,18 +162,21 @@ pub fn format_waits_for_the_level(ferrod: &Path) -> Result<()> {
         let stages = [
             (&[HOLD][..], 1, "format 1\n"),
             (
-                &["--max-cluster-level=0", "--backend-compression=false"],
-                highest,
+                &["--max-cluster-level=4", "--backend-compression=false"],
+                4,
                 "format 1\n",
             ),
-            (&["--backend-compression=true"], highest, "format 2\n"),
+            (&["--backend-compression=true"], 4, "format 2\n"),
+            (&["--max-cluster-level=0"], highest, "format 3\n"),
         ];
         for (number, (flags, level, format)) in stages.into_iter().enumerate() {
             cluster.configure(|_, setup| flags.iter().fold(setup, |setup, flag| setup.flag(*flag)));
             cluster.start_all().await?;
             wait_for_level(&cluster, level).await?;
             cluster.put(0, &number.to_string(), text(number)).await?;
-            ensure!(cluster.get(0, "0").await? == Some(text(0).into()));
+            for written in 0..=number {
+                ensure!(cluster.get(0, &written.to_string()).await? == Some(text(written).into()));
+            }
             cluster.stop(0).await?;
             let found = std::fs::read_to_string(generation(&cluster, 0)?.join("FORMAT"))?;
             ensure!(found.ends_with(format), "{flags:?}: {found}");

@@ -64,6 +64,11 @@ macro_rules! conformance {
 }
 pub(super) use conformance;
 
+/// Only long rows with such a key may be stored in pieces.
+pub(super) fn revision_key(main: u64) -> Vec<u8> {
+    [&main.to_be_bytes()[..], b"_", &[0; 8]].concat()
+}
+
 pub(super) fn put(bucket: Bucket, key: &[u8], value: &[u8]) -> Op {
     Op::Put {
         bucket,
@@ -539,11 +544,11 @@ pub(super) fn prefix_batch(n: u64) -> Vec<Op> {
     let value = number.repeat(1 + (n as usize % 7) * 100);
     let mut ops = vec![
         put(Bucket::Meta, b"count", &number),
-        append(Bucket::Key, &number, &value),
+        append(Bucket::Key, &revision_key(n), &value),
         put(Bucket::Lease, &(n % 16).to_be_bytes(), &number),
     ];
     if n > PREFIX_ROWS {
-        ops.push(delete(Bucket::Key, &(n - PREFIX_ROWS).to_be_bytes()));
+        ops.push(delete(Bucket::Key, &revision_key(n - PREFIX_ROWS)));
     }
     ops
 }

@@ -1,7 +1,8 @@
 //! The backend on disk: LMDB by heed.
 //!
 //! A store is a directory of generations ([`directory`]), of which one is in use: an LMDB
-//! environment ([`generation`]) whose rows carry checksums ([`row`]). A commit is one LMDB
+//! environment ([`generation`]) whose rows carry checksums ([`row`]), and are cut into [`pieces`] if
+//! they are long. A commit is one LMDB
 //! transaction with LMDB's own sync. A defragmentation ([`defrag`]) copies the rows into the next
 //! generation in short read transactions, and switches to it between two commits. A received
 //! snapshot ([`receive`]) replaces the state in use in the same way.
@@ -20,6 +21,7 @@ mod generation;
 mod options;
 mod page_cache;
 mod pages;
+mod pieces;
 mod progress;
 mod prune;
 mod read_txn;
@@ -31,32 +33,33 @@ mod salvage;
 mod side_files;
 mod verify;
 mod walk;
+mod write_txn;
 
 #[cfg(test)]
 mod tests;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 
 use self::cleaner::Cleaner;
 use self::directory::{GenerationDirectory, GenerationNumber};
-use self::generation::{Appends, Generation, Syncs};
+use self::generation::{Generation, Syncs};
 use self::pages::Age;
 use self::progress::DefragCounters;
 use self::read_txn::LmdbReadTxn;
 use self::receive::Reception;
 use self::room::FreePages;
 use self::side_files::SideFolder;
-use super::{
-    Backend, Incoming, Op, Prepare, ReadTxn, RolledBack, Room, SideFiles, Sizes, WriteBatch,
-};
+use self::write_txn::Appends;
+use super::{Backend, Incoming, Prepare, ReadTxn, RolledBack, Room, SideFiles, Sizes, WriteBatch};
 use crate::Error;
 
 pub use self::options::LmdbOptions;
 pub use self::pages::Checked;
+pub use self::pieces::check_pieces;
 pub use self::progress::DefragProgress;
 pub use self::recover::{CheckDepth, RecoveredState};
 
@@ -71,6 +74,8 @@ pub struct Lmdb {
     /// The number of the generation in use. Locked by a running defragmentation, so that there is
     /// only one.
     number: Mutex<GenerationNumber>,
+    /// Whether generations may be raised to format 3.
+    may_pack: AtomicBool,
     sizes: CachedSizes,
     free_pages: Mutex<FreePages>,
     progress: DefragCounters,
@@ -86,8 +91,6 @@ struct Writer {
     /// The batches that were committed since the running defragmentation last took them; `None` if
     /// none is running.
     recorded: Option<Vec<WriteBatch>>,
-    /// Buffer for encoded rows, kept for reuse.
-    scratch: Vec<u8>,
 }
 
 /// Sizes after the last commit. They are read at each put, so a transaction for them would cost too
@@ -170,6 +173,7 @@ impl Lmdb {
         Ok(Self {
             directory,
             options,
+            may_pack: AtomicBool::new(generation.format() >= format::PACKED),
             current: RwLock::new(Arc::new(generation)),
             writer: Mutex::default(),
             number: Mutex::new(number),
@@ -234,7 +238,7 @@ impl Backend for Lmdb {
     fn commit(&self, batch: &WriteBatch) -> Result<(), Error> {
         let mut writer = self.writer.lock();
         let generation = self.current();
-        let sizes = writer.commit(&generation, batch)?;
+        let sizes = writer.commit(&generation, batch, self.may_pack())?;
         self.free_pages.lock().note(batch, self.sizes.get(), sizes);
         self.sizes.set(sizes);
         drop(writer);
@@ -290,11 +294,20 @@ impl Backend for Lmdb {
     fn allow_compressed(&self) -> Result<(), Error> {
         // A defragmentation copies the format under this lock.
         let _writer = self.writer.lock();
-        self.current().allow_compressed()
+        self.current()
+            .raise_format(format::for_compressed(self.may_pack()))
     }
 
     fn may_have_compressed(&self) -> bool {
-        self.current.read().allows_compressed()
+        self.current.read().format() >= format::COMPRESSED
+    }
+
+    fn allow_packed(&self) {
+        self.may_pack.store(true, Ordering::Release);
+    }
+
+    fn may_pack(&self) -> bool {
+        self.may_pack.load(Ordering::Acquire)
     }
 
     fn is_cold(&self) -> bool {
@@ -307,11 +320,16 @@ impl Backend for Lmdb {
 }
 
 impl Writer {
-    fn commit(&mut self, generation: &Generation, batch: &WriteBatch) -> Result<Sizes, Error> {
+    fn commit(
+        &mut self,
+        generation: &Generation,
+        batch: &WriteBatch,
+        may_pack: bool,
+    ) -> Result<Sizes, Error> {
         if self.poisoned {
             return Err(Error::Poisoned);
         }
-        let result = match self.write(generation, batch) {
+        let result = match write_txn::commit(generation, &batch.ops, Appends::Strict, may_pack) {
             Err(error) if room::is_rolled_back(generation, &error) => {
                 return Err(Error::backend("write to a full disk", RolledBack(error)));
             }
@@ -326,30 +344,6 @@ impl Writer {
         }
         result
     }
-
-    fn write(&mut self, generation: &Generation, batch: &WriteBatch) -> Result<Sizes, Error> {
-        let mut txn = generation.write()?;
-        for ops in batch.ops.chunk_by(are_sorted_deletes) {
-            match ops {
-                [Op::Delete { bucket, .. }, _, ..] => {
-                    prune::read_ahead(generation, &txn, ops);
-                    prune::delete_sorted(generation, &mut txn, *bucket, ops)?;
-                }
-                _ => {
-                    for op in ops {
-                        generation.apply(&mut txn, op, Appends::Strict, &mut self.scratch)?;
-                    }
-                }
-            }
-        }
-        generation.commit(txn)
-    }
-}
-
-/// Returns whether both are deletes in one bucket, in key order.
-fn are_sorted_deletes(first: &Op, second: &Op) -> bool {
-    let both_delete = matches!((first, second), (Op::Delete { .. }, Op::Delete { .. }));
-    both_delete && first.place().0 == second.place().0 && first.place().1 < second.place().1
 }
 
 impl CachedSizes {

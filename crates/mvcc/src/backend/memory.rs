@@ -56,6 +56,8 @@ struct Inner {
     allocated_bytes: u64,
     files: Arc<MemoryFiles>,
     is_cold: bool,
+    /// Longer batches are rolled back.
+    ops_max: Option<usize>,
 }
 
 /// Replaced as a whole. Never changes once a read transaction uses it.
@@ -91,6 +93,12 @@ impl Memory {
         self.inner.lock().room = room;
     }
 
+    /// Lets only batches with so many changes fit on the simulated disk.
+    #[cfg(test)]
+    pub(crate) fn set_ops_max(&self, ops_max: usize) {
+        self.inner.lock().ops_max = Some(ops_max);
+    }
+
     /// Sets whether the store claims that its reads wait for a disk.
     pub fn set_cold(&self, is_cold: bool) {
         self.inner.lock().is_cold = is_cold;
@@ -107,6 +115,10 @@ impl Backend for Memory {
         let mut inner = self.inner.lock();
         if inner.poisoned {
             return Err(Error::Poisoned);
+        }
+        if inner.ops_max.is_some_and(|max| batch.ops.len() > max) {
+            let full = super::RolledBack(Error::backend("commit batch", "no space"));
+            return Err(Error::backend("write to a full disk", full));
         }
         let mut state = State::clone(&inner.state);
         let result = batch.ops.iter().try_for_each(|op| state.apply(op));

@@ -5,7 +5,7 @@
 //! each row is searched for.
 
 use super::ViewRows;
-use crate::backend::{Bucket, ReadTxn, RowsFrom};
+use crate::backend::{Bucket, RowCursor};
 use crate::revision::encode_revision;
 use crate::{Error, Revision};
 
@@ -14,8 +14,9 @@ pub(super) struct SequentialRows<'a> {
     rows: ViewRows<'a>,
     /// The revision of the row that was last read from the backend.
     last: Option<Revision>,
-    /// An iterator over the rows after it, if it was not searched for.
-    behind: Option<RowsFrom<'a>>,
+    /// A cursor over the rows after it, if it was not searched for.
+    behind: Option<Box<dyn RowCursor + 'a>>,
+    joined: Vec<u8>,
 }
 
 impl<'a> SequentialRows<'a> {
@@ -24,48 +25,37 @@ impl<'a> SequentialRows<'a> {
             rows,
             last: None,
             behind: None,
+            joined: Vec::new(),
         }
     }
 
     /// [`ViewRows::stored`].
-    pub(super) fn get(&mut self, revision: Revision) -> Result<&'a [u8], Error> {
+    pub(super) fn get(&mut self, revision: Revision) -> Result<&[u8], Error> {
         let Some(read_txn) = self
             .rows
             .read_txn
             .filter(|_| revision.main <= self.rows.flushed)
         else {
-            return self.rows.stored(revision);
+            return self.rows.stored(revision, &mut self.joined);
         };
         let is_next = self.last.is_some_and(|last| follows(last, revision));
         self.last = Some(revision);
         if !is_next {
             self.behind = None;
-            return self.rows.stored(revision);
+            return self.rows.stored(revision, &mut self.joined);
         }
-        if let Some(row) = self.read_on(read_txn, revision)? {
-            return Ok(row);
-        }
-        self.behind = None;
-        self.rows.stored(revision)
-    }
-
-    /// Returns the row, if it directly follows the last one.
-    fn read_on(
-        &mut self,
-        read_txn: &'a dyn ReadTxn,
-        revision: Revision,
-    ) -> Result<Option<&'a [u8]>, Error> {
         let wanted = encode_revision(revision);
-        let behind = match &mut self.behind {
+        let behind = match self.behind.take() {
             Some(behind) => behind,
-            None => self
-                .behind
-                .insert(read_txn.rows_from(Bucket::Key, &wanted)?),
+            None => read_txn.cursor(Bucket::Key, &wanted)?,
         };
-        let next = behind.next().transpose()?;
-        Ok(next
-            .filter(|(key, _)| *key == &wanted[..])
-            .map(|(_, row)| row))
+        match self.behind.insert(behind).next_row()? {
+            Some((key, row)) if key == wanted => Ok(row),
+            _ => {
+                self.last = None;
+                self.rows.stored(revision, &mut self.joined)
+            }
+        }
     }
 }
 

@@ -1,94 +1,57 @@
-//! A value by which rows are sorted. A range may have more plain bytes than the memory, so only the
-//! start of a compressed value is kept.
+//! What is kept of a value by which rows are sorted. A range may have more plain bytes than the
+//! memory, so that is only the place where the value departs from a pivot, and its next bytes.
+//!
+//! So a header that the values share takes no memory, and each is read once. Only values that also
+//! agree in those next bytes are read again, with one of them as the pivot.
 
-use std::borrow::Cow;
-use std::cmp::Ordering;
+use std::cmp::{Ordering, Reverse};
 
-use crate::row::KeyValue;
-use crate::stored_row::{self, Damage, is_compressed};
+const KEPT_BYTES: usize = 256;
 
-const START_BYTES: usize = 256;
-
-pub(super) enum SortValue<'a> {
-    Plain(&'a [u8]),
-    Compressed { start: Box<[u8]>, stored: &'a [u8] },
+/// Has the order of the whole values, among those with the same pivot.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum SortValue {
+    Below {
+        shared: usize,
+        next: Box<[u8]>,
+    },
+    Pivot,
+    Above {
+        shared: Reverse<usize>,
+        next: Box<[u8]>,
+    },
 }
 
-impl<'a> SortValue<'a> {
-    pub(super) const NONE: Self = Self::Plain(&[]);
-
-    pub(super) fn of(stored: &'a [u8]) -> Result<Self, Damage> {
-        if !is_compressed(stored) {
-            return value_of(stored).map(Self::Plain);
+impl SortValue {
+    pub(super) fn of(value: &[u8], pivot: &[u8]) -> Self {
+        let shared = shared_len(value, pivot);
+        let rest = &value[shared..];
+        let next = rest[..rest.len().min(KEPT_BYTES)].into();
+        match rest.first().cmp(&pivot.get(shared)) {
+            Ordering::Less => Self::Below { shared, next },
+            Ordering::Equal => Self::Pivot,
+            Ordering::Greater => Self::Above {
+                shared: Reverse(shared),
+                next,
+            },
         }
-        let value = expand(stored)?;
-        let start = value[..value.len().min(START_BYTES)].into();
-        Ok(Self::Compressed { start, stored })
     }
 
-    pub(super) fn compare(&self, other: &Self) -> Ordering {
-        let order = self.start().cmp(other.start());
-        order.then_with(|| self.whole().cmp(&other.whole()))
-    }
-
-    fn start(&self) -> &[u8] {
+    /// Returns whether the two are equal, although their values may differ.
+    pub(super) fn is_undecided(&self, other: &Self) -> bool {
         match self {
-            Self::Plain(value) => &value[..value.len().min(START_BYTES)],
-            Self::Compressed { start, .. } => start,
-        }
-    }
-
-    fn whole(&self) -> Cow<'a, [u8]> {
-        match self {
-            Self::Plain(value) => Cow::Borrowed(value),
-            // `of` has expanded the same bytes.
-            Self::Compressed { stored, .. } => expand(stored).unwrap_or_default().into(),
-        }
-    }
-}
-
-fn value_of(row: &[u8]) -> Result<&[u8], Damage> {
-    Ok(KeyValue::decode(row).ok_or("row is not a key-value")?.value)
-}
-
-fn expand(stored: &[u8]) -> Result<Vec<u8>, Damage> {
-    Ok(value_of(stored_row::plain(stored, &mut Vec::new())?)?.to_vec())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_order_is_that_of_the_whole_values_and_only_their_starts_are_kept() {
-        let long = |last| [&[7; 5000][..], &[last]].concat();
-        let values = [
-            vec![],
-            vec![7; 256],
-            vec![7; 5000],
-            long(0),
-            long(9),
-            vec![8; 600],
-        ];
-        let mut rows = Vec::new();
-        for value in &values {
-            let mut row = Vec::new();
-            let key_value = KeyValue {
-                key: b"k",
-                value,
-                ..KeyValue::default()
-            };
-            key_value.encode(&mut row);
-            rows.extend(stored_row::compress(&row).map(|stored| (value, stored.to_vec())));
-            rows.push((value, row));
-        }
-        assert_eq!(rows.len(), values.len() + 4);
-        for (value, row) in &rows {
-            let one = SortValue::of(row).unwrap();
-            assert!(!matches!(&one, SortValue::Compressed { start, .. } if start.len() > 256));
-            for (other, row) in &rows {
-                assert_eq!(one.compare(&SortValue::of(row).unwrap()), value.cmp(other));
+            Self::Below { next, .. } | Self::Above { next, .. } => {
+                next.len() == KEPT_BYTES && self == other
             }
+            Self::Pivot => false,
         }
     }
+}
+
+fn shared_len(a: &[u8], b: &[u8]) -> usize {
+    const STEP: usize = 64;
+    let steps = a.chunks_exact(STEP).zip(b.chunks_exact(STEP));
+    let start = STEP * steps.take_while(|(a, b)| a == b).count();
+    let bytes = a[start..].iter().zip(&b[start..]);
+    start + bytes.take_while(|(a, b)| a == b).count()
 }

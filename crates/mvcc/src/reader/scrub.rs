@@ -50,7 +50,7 @@ fn verify(
     buffer: &mut Vec<u8>,
 ) -> Result<(), &'static str> {
     let row = StoredRow::decode(stored)?;
-    row.plain(buffer)?;
+    row.verify(buffer)?;
     match view.index.newest(row.head.key) {
         Some((newest, facts)) if newest.revision() == revision => {
             let is_known = facts.checksum == row.checksum();

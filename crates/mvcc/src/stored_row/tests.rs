@@ -20,6 +20,7 @@ fn row(value: &[u8]) -> Vec<u8> {
 }
 
 fn opened(stored: &[u8]) -> Result<Vec<u8>, Damage> {
+    StoredRow::decode(stored)?.verify(&mut Vec::new())?;
     plain(stored, &mut Vec::new()).map(<[u8]>::to_vec)
 }
 
@@ -35,7 +36,12 @@ fn the_format_is_fixed() {
     ]
     .concat();
     assert_eq!(opened(&stored).unwrap(), plain);
-    assert_eq!(compress(&plain).unwrap()[..23], stored[..23]);
+    assert_eq!(compress(&plain, Codec::Zstd).unwrap()[..23], stored[..23]);
+    // One literal, a match of 594 bytes, and five literals.
+    let lz4 = [&[0x0f], &stored[1..19], b"\x1fa\x01\0\xff\xff\x41\x50aaaaa"].concat();
+    assert_eq!(opened(&lz4).unwrap(), plain);
+    assert_eq!(compress(&plain, Codec::Lz4).unwrap()[..20], lz4[..20]);
+    assert_eq!(KeyValue::decode(&lz4), None);
     let decoded = StoredRow::decode(&stored).unwrap();
     assert_eq!((decoded.plain_len(), decoded.head.lease), (plain.len(), 9));
     assert_eq!(
@@ -52,11 +58,14 @@ fn rows_that_gain_little_stay_plain() {
         SmallRng::seed_from_u64(seed).fill_bytes(&mut random);
         assert!(looks_random(&random[..512 + 90 * seed as usize]));
     }
-    assert_eq!(compress(&row(&random)), None);
-    assert_eq!(compress(&row(&[0; VALUE_BYTES_MIN - 1])), None);
-    assert_eq!(compress(&row(&vec![0; VALUE_BYTES_MAX + 1])), None);
+    assert_eq!(compress(&row(&random), Codec::Lz4), None);
+    assert_eq!(compress(&row(&[0; VALUE_BYTES_MIN - 1]), Codec::Lz4), None);
+    assert_eq!(
+        compress(&row(&vec![0; VALUE_BYTES_MAX + 1]), Codec::Lz4),
+        None
+    );
     let with_unknown_field = [&row(&[0; 600])[..], b"\x38\x01"].concat();
-    assert_eq!(compress(&with_unknown_field), None);
+    assert_eq!(compress(&with_unknown_field, Codec::Lz4), None);
 }
 
 /// covers: D-06
@@ -65,27 +74,47 @@ fn no_damage_gives_another_row() {
     let text: Vec<u8> = (0..60)
         .flat_map(|n| format!("line {n} of the text\n").into_bytes())
         .collect();
-    let stored = compress(&row(&text)).unwrap();
-    for at in 1..stored.len() {
-        assert!(opened(&stored[..at]).is_err());
-        for bit in 0..8 {
-            let mut bad = stored.to_vec();
-            bad[at] ^= 1 << bit;
-            assert!(opened(&bad).map_or(true, |plain| plain == row(&text)));
+    check_stored_row(&text);
+    for codec in [Codec::Zstd, Codec::Lz4] {
+        let stored = compress(&row(&text), codec).unwrap();
+        for at in 1..stored.len() {
+            assert!(opened(&stored[..at]).is_err());
+            for bit in 0..8 {
+                let mut bad = stored.to_vec();
+                bad[at] ^= 1 << bit;
+                assert!(opened(&bad).map_or(true, |plain| plain == row(&text)));
+                check_stored_row(&bad);
+            }
         }
     }
 }
 
 #[test]
 fn a_frame_cannot_expand_beyond_its_claim_or_the_limit() {
-    let bomb = zstd::bulk::compress(&vec![0; 4 * VALUE_BYTES_MAX], 1).unwrap();
-    for claim in [600, 4 * VALUE_BYTES_MAX as u64, u64::MAX] {
-        let mut stored = vec![COMPRESSED, 0, 0, 0, 0];
-        put_varint(&mut stored, claim);
-        stored.push(0);
-        stored.extend_from_slice(&bomb);
-        let mut buffer = Vec::new();
-        assert!(plain(&stored, &mut buffer).is_err());
-        assert!(buffer.capacity() < 2000);
+    for codec in [Codec::Zstd, Codec::Lz4] {
+        let mut bomb = vec![0; 1 << 20];
+        let len = codec.compress(&vec![0; 4 * VALUE_BYTES_MAX], &mut bomb);
+        bomb.truncate(len.unwrap());
+        for claim in [600, 4 * VALUE_BYTES_MAX as u64, u64::MAX] {
+            let mut stored = vec![codec as u8, 0, 0, 0, 0];
+            put_varint(&mut stored, claim);
+            stored.push(0);
+            stored.extend_from_slice(&bomb);
+            let mut buffer = Vec::new();
+            assert!(plain(&stored, &mut buffer).is_err());
+            assert!(buffer.capacity() < 2000);
+        }
     }
+}
+
+#[test]
+fn text_without_repeats_gets_zstd() {
+    let mut letters = vec![0; 10_000];
+    SmallRng::seed_from_u64(1).fill_bytes(&mut letters);
+    letters
+        .iter_mut()
+        .for_each(|byte| *byte = b'0' + *byte % 64);
+    let stored = compress(&row(&letters), Codec::Lz4).unwrap();
+    assert_eq!(Codec::of(&stored), Some(Codec::Zstd));
+    assert_eq!(opened(&stored).unwrap(), row(&letters));
 }

@@ -111,3 +111,21 @@ fn a_compaction_works_on_a_full_disk() {
     }
     assert_eq!(space.views().compaction_finished(), space.revision());
 }
+
+// covers: D-11
+#[test]
+fn deletes_that_do_not_fit_are_done_in_smaller_steps() {
+    let backend = Arc::new(Memory::new());
+    let options = KeySpaceOptions::default();
+    let (mut space, mut flusher) = KeySpace::open(backend.clone(), options, &mut |_| {}).unwrap();
+    (0..100).for_each(|_| put(&mut space, 1));
+    flusher.flush().unwrap();
+    backend.set_ops_max(10);
+    space.compact(space.revision()).unwrap();
+    space.publish(EntryId { index: 2, term: 1 });
+    for _ in 0..100 {
+        space.maintain();
+        flusher.flush().unwrap();
+    }
+    assert_eq!(space.views().compaction_finished(), space.revision());
+}

@@ -60,6 +60,10 @@ fn open(backend: &Arc<dyn Backend>) -> (KeySpace, Flusher) {
     let opened = KeySpace::open(backend.clone(), OPTIONS, &mut |_| {}).unwrap();
     opened.0.has_resumed().unwrap();
     opened.0.views().set_compression(true);
+    // So each store has old rows and new ones.
+    if opened.0.revision() > 10 {
+        opened.0.views().allow_packed();
+    }
     opened
 }
 
@@ -183,7 +187,12 @@ impl World {
             match self.rng.random_range(0..6) {
                 0..3 => {
                     let compressed = 600 * usize::from(self.rng.random_ratio(1, 4));
-                    let value = vec![b'v'; compressed + self.rng.random_range(0..40)];
+                    let mut value = vec![b'v'; compressed + self.rng.random_range(0..40)];
+                    if compressed > 0 && self.rng.random_ratio(1, 3) {
+                        // Long enough for pieces.
+                        value.resize(3000, b'v');
+                        self.rng.fill(&mut value[2000..]);
+                    }
                     let lease = if self.rng.random() {
                         0
                     } else {

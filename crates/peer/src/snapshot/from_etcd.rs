@@ -244,6 +244,7 @@ fn import(path: &Path, state: &SnapshotMeta, context: &PeerContext) -> Result<()
         index: state.index.0,
         term: state.term.0,
     };
+    context.allow_packed_beside_etcd();
     let backend: &dyn Backend = &*context.snapshots.backend;
     let Err(error) = database.import_exactly(backend, applied, &mut |_| {}) else {
         return Ok(());

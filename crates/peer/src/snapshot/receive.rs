@@ -71,6 +71,7 @@ pub(crate) async fn receive(
     let (replies, outgoing) = mpsc::channel(2);
     // The channel has space for both replies.
     let reply = |content| drop(replies.try_send(Ok(answer(content))));
+    context.allow_packed_beside_etcd();
     let snapshots = &context.snapshots;
     let new = || Receiver::new(snapshots.backend.clone(), snapshots.chunk_bytes_max);
     match snapshots.incoming.begin(id, new)? {

@@ -61,14 +61,8 @@ impl LevelKeeper {
 
     /// Runs until the cluster has the highest level that this program supports.
     pub(super) async fn run(mut self) {
-        while self.recorded != Some(ClusterLevel::SUPPORTED) {
-            let pause = if self.check().await {
-                INTERVAL
-            } else {
-                FAILURE_PAUSE
-            };
-            tokio::time::sleep(pause).await;
-        }
+        // An etcd holds the cluster at this level.
+        self.reach(ClusterLevel::ETCD_PEERS).await;
         if self
             .directory
             .kinds()
@@ -76,6 +70,18 @@ impl LevelKeeper {
             .load(Ordering::Acquire)
         {
             self.tell_adopted_level().await;
+        }
+        self.reach(ClusterLevel::SUPPORTED).await;
+    }
+
+    async fn reach(&mut self, level: ClusterLevel) {
+        while self.recorded < Some(level) {
+            let pause = if self.check().await {
+                INTERVAL
+            } else {
+                FAILURE_PAUSE
+            };
+            tokio::time::sleep(pause).await;
         }
     }
 
@@ -141,7 +147,7 @@ impl LevelKeeper {
             tracing::info!(
                 "cluster-level" = level.0,
                 members = members.join(","),
-                "the cluster level stays, because members run an older version or have --max-cluster-level"
+                "the cluster level stays, because members run etcd or an older version, or have --max-cluster-level"
             );
         }
         self.holding = holding;
@@ -191,6 +197,9 @@ impl LevelKeeper {
         if let Err(error) = cleared.and_then(|()| level_file::record(&self.member_dir, level)) {
             tracing::warn!(%error, "failed to record the cluster level in the data directory");
             return false;
+        }
+        if level >= ClusterLevel::PACKED_ROWS {
+            self.engine.views.allow_packed();
         }
         let compresses = self.compresses && level >= ClusterLevel::LARGE_STORES;
         self.engine.views.set_compression(compresses);

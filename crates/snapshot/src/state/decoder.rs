@@ -5,7 +5,7 @@ use ferrod_mvcc::{Bucket, RecordKey};
 
 use super::Position;
 use super::format::{
-    self, CHECKSUM_BYTES, CHUNK_HEAD_BYTES, COMPRESSED_VERSION, ChunkKind, Header, MAGIC,
+    self, CHECKSUM_BYTES, CHUNK_HEAD_BYTES, ChunkKind, Header, MAGIC, PACKED_VERSION,
     PREAMBLE_BYTES, Totals, VERSION, bucket_place,
 };
 use crate::Error;
@@ -18,6 +18,8 @@ pub struct Decoder {
     chunk_bytes_max: usize,
     buffer: BytesMut,
     expected: Expected,
+    /// 0 before the preamble.
+    version: u16,
     header: Option<Header>,
     come: Totals,
     digest: u32,
@@ -63,11 +65,17 @@ impl Decoder {
             chunk_bytes_max,
             buffer: BytesMut::new(),
             expected: Expected::Preamble,
+            version: 0,
             header: None,
             come: Totals::default(),
             digest: 0,
             last: None,
         }
+    }
+
+    /// Whether the cluster of the sender allows databases of format 3.
+    pub(super) fn may_pack(&self) -> bool {
+        self.version >= PACKED_VERSION
     }
 
     /// Adds bytes of the stream. Call [`Decoder::next_item`] until it returns `None` before adding
@@ -87,9 +95,10 @@ impl Decoder {
             }
             let preamble = self.buffer.split_to(PREAMBLE_BYTES);
             let (magic, mut version) = preamble.split_at(MAGIC.len());
-            if magic != MAGIC || !(VERSION..=COMPRESSED_VERSION).contains(&version.get_u16_le()) {
+            self.version = version.get_u16_le();
+            if magic != MAGIC || !(VERSION..=PACKED_VERSION).contains(&self.version) {
                 return Err(Error::UnknownFormat {
-                    known: COMPRESSED_VERSION,
+                    known: PACKED_VERSION,
                 });
             }
             self.expected = Expected::Header;

@@ -56,6 +56,9 @@ impl Receiver {
 
     fn begin(&mut self, header: &Header) -> Result<(), Error> {
         if self.import.is_none() {
+            if self.decoder.may_pack() {
+                self.backend.allow_packed();
+            }
             let applied = EntryId {
                 index: header.applied_index,
                 term: header.applied_term,

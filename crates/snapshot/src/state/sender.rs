@@ -5,8 +5,8 @@ use ferrod_mvcc::{Bucket, Export};
 
 use super::Position;
 use super::format::{
-    self, CHUNK_HEAD_BYTES, COMPRESSED_VERSION, ChunkKind, Header, MAGIC, ROWS_BYTES, Totals,
-    VERSION, bucket_place,
+    self, CHUNK_HEAD_BYTES, COMPRESSED_VERSION, ChunkKind, Header, MAGIC, PACKED_VERSION,
+    ROWS_BYTES, Totals, VERSION, bucket_place,
 };
 use crate::Error;
 
@@ -116,8 +116,9 @@ impl Sender {
     fn header_chunk(&mut self) -> Vec<u8> {
         let mut chunk = Vec::new();
         chunk.put_slice(MAGIC);
-        let compresses = self.export.compresses();
-        chunk.put_u16_le(if compresses {
+        chunk.put_u16_le(if self.export.may_pack() {
+            PACKED_VERSION
+        } else if self.export.compresses() {
             COMPRESSED_VERSION
         } else {
             VERSION

@@ -299,3 +299,19 @@ fn a_state_that_is_there_is_not_received_again() {
     }
     assert_eq!(backend.received().unwrap(), [9]);
 }
+
+#[test]
+fn the_version_tells_what_the_receiver_must_know() {
+    let (space, _flusher) =
+        KeySpace::open(source(&[9001]), KeySpaceOptions::default(), &mut |_| {}).unwrap();
+    for version in 1..=3 {
+        space.views().set_compression(version >= 2);
+        if version == 3 {
+            space.views().allow_packed();
+        }
+        let sender = Sender::new(space.views().export(0).unwrap(), Bytes::new());
+        let bytes: Vec<u8> = sender.flat_map(Result::unwrap).collect();
+        assert_eq!(bytes[8..10], [version, 0]);
+        receive(&bytes).unwrap();
+    }
+}

@@ -50,12 +50,12 @@ impl Store {
             .install(applied_index, &mut visit, &mut small)
             .map_err(|error| malformed.take().unwrap_or(Error::Storage(error)));
         let view = installed?;
-        let followed_etcd = self.follows_etcd();
+        let (followed_etcd, level) = (self.follows_etcd(), self.level);
         (self.cluster, self.level) = state;
         // The snapshot of an etcd has no level, and that of a ferrod may be from before it has met
         // the etcd.
         if followed_etcd {
-            self.adopt_level(ClusterLevel::ETCD_PEERS);
+            self.adopt_level(level);
         }
         self.cluster_changed = false;
         self.published.publish(self.cluster.clone(), self.level);

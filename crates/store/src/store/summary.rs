@@ -197,7 +197,8 @@ fn of_members(members: &Members, level: ClusterLevel) -> u32 {
     let mut sum = Checksum::default();
     // Shows a member that has skipped the entry, because it ran a release without levels just then.
     if level > ClusterLevel::FIRST {
-        sum.add(level.0.to_be_bytes());
+        // A state that comes from an etcd has its level, also if the others are at level 5.
+        sum.add(level.min(ClusterLevel::ETCD_PEERS).0.to_be_bytes());
     }
     for member in members.present.values() {
         sum.add(member.id.to_be_bytes());

@@ -33,10 +33,10 @@ const CHANGES: [(&str, Change); 8] = [
     ("a marker of version 2", |dir| {
         write_state_file(dir, "recovering", 2, "{}")
     }),
-    ("a database of format 3", |dir| {
+    ("a database of format 4", |dir| {
         Ok(fs::write(
             dir.join("db/1/FORMAT"),
-            "ferrod-mvcc generation, format 3\n",
+            "ferrod-mvcc generation, format 4\n",
         )?)
     }),
     ("a record of a new kind", append_record),

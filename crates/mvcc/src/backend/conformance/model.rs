@@ -72,6 +72,7 @@ fn key() -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![
         // Few keys, so that several changes affect the same one.
         8 => vec(0..4_u8, 1..4),
+        8 => (0..8_u64).prop_map(super::revision_key),
         1 => vec(any::<u8>(), 1..=511),
     ]
 }

@@ -30,20 +30,28 @@
 //! copy, so the copy can append, which fills its pages. An append that is replayed becomes a plain
 //! put, because the copy may have passed its place.
 //!
+//! Where format 3 is allowed, the copy also converts older rows ([`conversion`]).
+//!
 //! A copy never takes the last space of the disk, which the commits to the store in use need.
+
+mod conversion;
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
+use self::conversion::Conversion;
 use super::directory::{GenerationNumber, at};
 use super::file_system::check_room;
-use super::generation::{Appends, Generation, Syncs};
+use super::generation::{Generation, Syncs};
 use super::pages::Age;
 use super::read_txn::LmdbReadTxn;
 use super::verify::verify;
 use super::walk::WalkPosition;
-use super::{Lmdb, Writer};
+use super::write_txn::{self, Appends};
+use super::{Lmdb, Writer, format};
 use crate::Error;
-use crate::backend::{Backend as _, Sizes, WriteBatch};
+use crate::backend::{Backend as _, Bucket, Op, Sizes, WriteBatch};
 
 /// Bytes of rows that are copied and synced at a time. The log's syncs wait for them at the disk:
 /// with 16 MiB, each put in the meantime took 30 ms longer.
@@ -82,9 +90,9 @@ fn rewrite(lmdb: &Lmdb, next: GenerationNumber) -> Result<(), Error> {
     lmdb.writer.lock().record()?;
     let mut copy = Copy {
         lmdb,
+        conversion: Conversion::new(target.page_bytes()),
         target,
         position: WalkPosition::default(),
-        scratch: Vec::new(),
     };
     while !copy.position.is_end() {
         lmdb.reception.give_way()?;
@@ -112,23 +120,34 @@ struct Copy<'l> {
     lmdb: &'l Lmdb,
     target: Arc<Generation>,
     position: WalkPosition,
-    scratch: Vec<u8>,
+    conversion: Conversion,
 }
 
 impl Copy<'_> {
-    /// Copies the next rows, with their checksums.
+    /// Copies the next rows.
     fn step(&mut self) -> Result<(), Error> {
         let read_txn = LmdbReadTxn::new(self.lmdb.current())?;
-        let mut txn = self.target.write()?;
-        let visited = self
-            .position
-            .step(&read_txn, STEP_BYTES, &mut |bucket, key, sealed| {
-                self.target.append_sealed(&mut txn, bucket, key, sealed)
-            })?;
+        let (mut ops, may_pack) = (Vec::new(), self.lmdb.may_pack());
+        let mut copy = |bucket, key: &[u8], value: &[u8]| {
+            let converted = match may_pack && bucket == Bucket::Key {
+                true => self.conversion.convert(&read_txn, key, value),
+                false => None,
+            };
+            if converted.is_some() {
+                self.target.raise_format(format::PACKED)?;
+            }
+            ops.push(Op::Append {
+                bucket,
+                key: key.to_vec(),
+                value: converted.unwrap_or_else(|| Bytes::copy_from_slice(value)),
+            });
+            Ok(())
+        };
+        let visited = self.position.step(&read_txn, STEP_BYTES, &mut copy)?;
         // Dropped before the commit, which takes long, because a read transaction pins pages of the
         // store in use.
         drop(read_txn);
-        self.target.commit(txn)?;
+        write_txn::commit(&self.target, &ops, Appends::Strict, may_pack)?;
         self.lmdb.progress.copied(visited.rows, visited.bytes);
         Ok(())
     }
@@ -138,16 +157,11 @@ impl Copy<'_> {
         if batches.is_empty() {
             return Ok(());
         }
-        let mut txn = self.target.write()?;
-        for op in batches.iter().flat_map(|batch| &batch.ops) {
-            let (bucket, key) = op.place();
-            if self.position.covers(bucket, key) {
-                self.target
-                    .apply(&mut txn, op, Appends::Replayed, &mut self.scratch)?;
-            }
-        }
-        self.target.commit(txn)?;
-        self.lmdb.progress.replayed(batches.len() as u64);
+        let count = batches.len() as u64;
+        let mut ops: Vec<Op> = batches.into_iter().flat_map(|batch| batch.ops).collect();
+        ops.retain(|op| self.position.covers(op.place().0, op.place().1));
+        write_txn::commit(&self.target, &ops, Appends::Replayed, self.lmdb.may_pack())?;
+        self.lmdb.progress.replayed(count);
         Ok(())
     }
 
@@ -161,9 +175,7 @@ impl Copy<'_> {
             let path = lmdb.directory.temporary_path(next);
             return Err(at("compare generations", &path)("the copy has other rows"));
         }
-        if old.allows_compressed() {
-            self.target.allow_compressed()?;
-        }
+        self.target.raise_format(old.format())?;
         let target = Arc::into_inner(self.target).expect("the copy's read_txns are gone");
         // heed identifies an environment by its path, so it must be closed before its directory is
         // renamed. Its data are durable, because each commit syncs.
@@ -194,6 +206,9 @@ impl Lmdb {
     /// Makes commits and read transactions use `generation` from now on. `writer` must be locked.
     pub(super) fn put_in_use(&self, generation: Arc<Generation>, sizes: Sizes) {
         self.sizes.set(sizes);
+        if generation.format() >= format::PACKED {
+            self.allow_packed();
+        }
         let old = std::mem::replace(&mut *self.current.write(), generation);
         old.retire(Arc::downgrade(&self.cleaner));
     }

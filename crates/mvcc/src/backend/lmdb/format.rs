@@ -1,8 +1,9 @@
 //! The file `FORMAT` of a generation: a line of text with the version of its layout.
 //!
 //! In format 1 there are ten LMDB databases, named like the buckets, with rows as in `row.rs`. In
-//! format 2, rows of bucket `key` may be compressed. A generation has format 1 until its first such
-//! row.
+//! format 2, rows of bucket `key` may be compressed with zstd. In format 3 they may also be
+//! compressed with LZ4, and long ones may be in an eleventh database (`pieces.rs`). A generation keeps
+//! its format until the first row that needs a higher one.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -15,12 +16,18 @@ use crate::Error;
 
 pub(super) const FIRST: u32 = 1;
 pub(super) const COMPRESSED: u32 = 2;
+pub(super) const PACKED: u32 = 3;
 /// The highest format that this version reads.
-const NEWEST: u32 = COMPRESSED;
+const NEWEST: u32 = PACKED;
 
 const FILE: &str = "FORMAT";
 const TEMPORARY_FILE: &str = "FORMAT.tmp";
 const PREFIX: &str = "ferrod-mvcc generation, format ";
+
+/// Returns the format for the compressed rows that may be written.
+pub(super) fn for_compressed(may_pack: bool) -> u32 {
+    if may_pack { PACKED } else { COMPRESSED }
+}
 
 fn line(format: u32) -> String {
     format!("{PREFIX}{format}\n")

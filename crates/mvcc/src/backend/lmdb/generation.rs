@@ -9,20 +9,20 @@
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use ferrod_env::files::{Anchor, OwnerOnly as _, reserve};
 use heed::types::Bytes;
 use heed::{Database, Env, EnvFlags, EnvOpenOptions, PutFlags, RoTxn, RwTxn, WithoutTls};
 
-use super::super::{Bucket, Op, Sizes, check_key};
+use super::super::{Bucket, Sizes, check_key};
 use super::cleaner::Cleaner;
 use super::directory::{self, DATA_FILE, at};
 use super::file_system::name_full_disk;
 use super::page_cache::Temperature;
 use super::pages::Age;
-use super::{LmdbOptions, format, row};
+use super::{LmdbOptions, format, pieces};
 use crate::Error;
 
 /// LMDB's meta pages, which belong to no database.
@@ -45,19 +45,11 @@ pub(super) struct Generation {
     /// Set when another generation is in use. The directory is then removed once the last reader is
     /// gone.
     retired: OnceLock<Weak<Cleaner>>,
-    /// Whether the format allows compressed rows.
-    allows_compressed: AtomicBool,
+    /// The database of [`pieces`], from the first long row in format 3 on.
+    blocks: OnceLock<Database<Bytes, Bytes>>,
+    format: AtomicU32,
     /// `None` if the kernel reads ahead.
     temperature: Option<Temperature>,
-}
-
-/// How [`Op::Append`] is carried out.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Appends {
-    /// Only at the end of the bucket; any other place is an error.
-    Strict,
-    /// Anywhere, for changes that a defragmentation repeats.
-    Replayed,
 }
 
 /// When committed changes become durable.
@@ -89,7 +81,7 @@ impl Generation {
         };
         let refused = |error| at("create buckets", path)(name_full_disk(path, error));
         let databases = create().map_err(refused)?;
-        Self::new(path, env, databases, options)
+        Self::new(path, env, databases, None, options)
     }
 
     /// Opens an environment that [`Generation::create`] made, at one of its last two transactions.
@@ -106,18 +98,20 @@ impl Generation {
                 let database = env.open_database(&txn, Some(bucket.name()))?;
                 database.ok_or(heed::Error::Mdb(heed::MdbError::NotFound))
             })?;
+            let blocks = env.open_database(&txn, Some(pieces::DATABASE))?;
             // The database handles stay valid after the transaction only if it is committed.
             txn.commit()?;
-            Ok(databases)
+            Ok((databases, blocks))
         };
-        let databases = open().map_err(at::<heed::Error>("open buckets", path))?;
-        Self::new(path, env, databases, options)
+        let (databases, blocks) = open().map_err(at::<heed::Error>("open buckets", path))?;
+        Self::new(path, env, databases, blocks, options)
     }
 
     fn new(
         path: &Path,
         env: Env<WithoutTls>,
         databases: [Database<Bytes, Bytes>; Bucket::ALL.len()],
+        blocks: Option<Database<Bytes, Bytes>>,
         options: &LmdbOptions,
     ) -> Result<Self, Error> {
         Ok(Self {
@@ -126,7 +120,8 @@ impl Generation {
             env: Some(env),
             databases,
             retired: OnceLock::new(),
-            allows_compressed: AtomicBool::new(format::read(path)? >= format::COMPRESSED),
+            blocks: blocks.map(OnceLock::from).unwrap_or_default(),
+            format: AtomicU32::new(format::read(path)?),
             temperature: (!options.read_ahead).then(Temperature::default),
         })
     }
@@ -145,18 +140,33 @@ impl Generation {
         checked.map_err(|error| Error::backend("find generation", error))
     }
 
-    pub(super) fn allows_compressed(&self) -> bool {
-        self.allows_compressed.load(Ordering::Acquire)
+    pub(super) fn format(&self) -> u32 {
+        self.format.load(Ordering::Acquire)
     }
 
-    /// Raises the format, durably. Only one thread may do this at a time.
-    pub(super) fn allow_compressed(&self) -> Result<(), Error> {
-        if !self.allows_compressed() {
+    /// Raises the format, durably, if it is lower. Only one thread may do this at a time.
+    pub(super) fn raise_format(&self, format: u32) -> Result<(), Error> {
+        if self.format() < format {
             self.check_in_place()?;
-            format::write(&self.path, format::COMPRESSED)
-                .map_err(at("raise format", &self.path))?;
-            self.allows_compressed.store(true, Ordering::Release);
+            format::write(&self.path, format).map_err(at("raise format", &self.path))?;
+            self.format.store(format, Ordering::Release);
         }
+        Ok(())
+    }
+
+    pub(super) fn blocks(&self) -> Option<Database<Bytes, Bytes>> {
+        self.blocks.get().copied()
+    }
+
+    /// Creates the database of pieces. This takes a commit of its own, because a reader that begins
+    /// during that commit may see its rows, but cannot use the new handle.
+    pub(super) fn create_blocks(&self) -> Result<(), Error> {
+        assert!(self.format() >= format::PACKED, "the format rises first");
+        let mut txn = self.write()?;
+        let blocks = self.env().create_database(&mut txn, Some(pieces::DATABASE));
+        let blocks = blocks.map_err(at("create buckets", &self.path))?;
+        self.commit(txn)?;
+        self.blocks.get_or_init(|| blocks);
         Ok(())
     }
 
@@ -195,31 +205,6 @@ impl Generation {
             .map_err(at("begin write transaction", &self.path))
     }
 
-    /// Makes one change in a write transaction. `scratch` is a buffer for rows, kept between calls.
-    pub(super) fn apply(
-        &self,
-        txn: &mut RwTxn<'_>,
-        op: &Op,
-        appends: Appends,
-        scratch: &mut Vec<u8>,
-    ) -> Result<(), Error> {
-        match op {
-            Op::Put { bucket, key, value } => {
-                row::seal(*bucket, key, value, scratch);
-                self.put(txn, *bucket, key, scratch, PutFlags::empty())
-            }
-            Op::Append { bucket, key, value } => {
-                let flags = match appends {
-                    Appends::Strict => PutFlags::APPEND,
-                    Appends::Replayed => PutFlags::empty(),
-                };
-                row::seal(*bucket, key, value, scratch);
-                self.put(txn, *bucket, key, scratch, flags)
-            }
-            Op::Delete { bucket, key } => self.delete(txn, *bucket, key),
-        }
-    }
-
     /// Removes a row, if it exists.
     pub(super) fn delete(
         &self,
@@ -234,17 +219,6 @@ impl Generation {
 
     pub(super) fn page_bytes(&self) -> usize {
         self.env().stat().page_size as usize
-    }
-
-    /// Writes a row that already has its checksum, above all others of its bucket.
-    pub(super) fn append_sealed(
-        &self,
-        txn: &mut RwTxn<'_>,
-        bucket: Bucket,
-        key: &[u8],
-        sealed: &[u8],
-    ) -> Result<(), Error> {
-        self.put(txn, bucket, key, sealed, PutFlags::APPEND)
     }
 
     /// Writes a row that already has its checksum.
@@ -340,7 +314,7 @@ impl Generation {
         let main = self.env().stat();
         let main_pages = main.branch_pages + main.leaf_pages + main.overflow_pages;
         let mut pages = META_PAGES + main_pages as u64;
-        for database in self.databases {
+        for database in self.databases.into_iter().chain(self.blocks()) {
             let stat = database.stat(txn).map_err(at("count pages", &self.path))?;
             pages += (stat.branch_pages + stat.leaf_pages + stat.overflow_pages) as u64;
         }
@@ -441,7 +415,7 @@ fn open_env(
     let mut env_options = EnvOpenOptions::new().read_txn_without_tls();
     env_options
         .max_readers(options.readers_max)
-        .max_dbs(Bucket::ALL.len() as u32);
+        .max_dbs(Bucket::ALL.len() as u32 + 1);
     let mut flags = EnvFlags::empty();
     flags.set(EnvFlags::NO_READ_AHEAD, !options.read_ahead);
     flags.set(EnvFlags::PREV_SNAPSHOT, age == Age::Previous);

@@ -81,9 +81,21 @@ fn pages(bytes: &[u8]) -> Range<usize> {
     start.addr() / page * page..end.addr().next_multiple_of(page)
 }
 
-/// Requests the pages of these bytes of the map, without waiting for them.
-pub(super) fn request(bytes: &[u8]) {
-    system::request(pages(bytes));
+/// Returns the pages of these parts of the map, with adjacent ones in one range.
+fn page_runs<'m>(parts: impl IntoIterator<Item = &'m [u8]>) -> impl Iterator<Item = Range<usize>> {
+    let mut parts = parts.into_iter().map(pages).peekable();
+    std::iter::from_fn(move || {
+        let mut run = parts.next()?;
+        while let Some(next) = parts.next_if(|next| next.start == run.end) {
+            run.end = next.end;
+        }
+        Some(run)
+    })
+}
+
+/// Requests the pages of these parts of the map, without waiting for them.
+pub(super) fn request<'m>(parts: impl IntoIterator<Item = &'m [u8]>) {
+    page_runs(parts).for_each(system::request);
 }
 
 /// Requests pages that are read only once, and lets the kernel drop them first afterwards. Pages
@@ -108,8 +120,8 @@ impl ReadAhead {
     }
 
     /// For a row at any place.
-    pub(super) fn any_row(&mut self, value: &[u8]) {
-        self.request(pages(value));
+    pub(super) fn any_row<'m>(&mut self, parts: impl IntoIterator<Item = &'m [u8]>) {
+        page_runs(parts).for_each(|run| self.request(run));
     }
 
     fn follow(&mut self, stream: usize, wanted: Range<usize>) {

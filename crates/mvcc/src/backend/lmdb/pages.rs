@@ -4,7 +4,7 @@
 //! loop, and a page beyond the end of the file causes a signal. This check reads pages as plain
 //! data, and returns an error for every contradiction. It checks that each tree is complete and in
 //! order, that its counters are right, that no page is used twice or is both used and free, and the
-//! checksum of every row.
+//! checksum of every row, also of those in pieces.
 //!
 //! The layout is that of LMDB 0.9 (data version 1) on 64-bit machines, in the machine's byte order;
 //! see [`meta`] and [`page`]. How pages are read and trees walked is in [`trees`].
@@ -21,8 +21,9 @@ pub(super) use self::meta::Age;
 use self::meta::{Meta, Tree};
 use self::places::META_PAGES;
 use self::trees::{TreeEntry, Trees};
-use super::super::Bucket;
+use super::super::{Bucket, Row};
 use super::directory::at;
+use super::pieces::{self, Collector};
 use super::row;
 use crate::Error;
 
@@ -87,17 +88,27 @@ pub(super) fn visit_intact(
         let mut trees = Trees::new(file, &meta)?;
         Ok((walk_buckets(&mut trees, &meta)?, trees))
     };
-    let (buckets, mut trees) = open().map_err(at::<PageDamage>("read data file", data))?;
+    let ((buckets, blocks), mut trees) =
+        open().map_err(at::<PageDamage>("read data file", data))?;
     let mut lost = Vec::new();
     for (bucket, tree) in Bucket::ALL.into_iter().zip(&buckets) {
         let mut missing = tree.entries;
-        trees.walk_readable(tree.root, tree.depth, &mut |key, sealed| {
+        let mut visit_sealed = |key: &[u8], sealed: &[u8]| {
             let Ok(value) = row::open(bucket, key, sealed) else {
                 return Ok(());
             };
             missing = missing.saturating_sub(1);
             visit(bucket, key, value)
-        })?;
+        };
+        trees.walk_readable(tree.root, tree.depth, &mut visit_sealed)?;
+        // Stubs were skipped like damaged rows. Their rows can be verified without them.
+        if let (Bucket::Key, Some(blocks)) = (bucket, &blocks) {
+            let mut rows = Collector::default();
+            trees.walk_readable(blocks.root, blocks.depth, &mut |key, block| {
+                rows.add((key, block), &mut visit_sealed)
+            })?;
+            rows.finish(&mut visit_sealed)?;
+        }
         lost.extend((missing > 0).then_some((bucket, missing)));
     }
     Ok(lost)
@@ -123,7 +134,8 @@ pub(super) fn check_last_commit(data: &Path) -> Result<(), Error> {
 /// commit. Finally, all used and free pages must fit into the file.
 fn check_ends(mut trees: Trees, meta: &Meta) -> Result<(), PageDamage> {
     walk_free(&mut trees, meta)?;
-    let buckets = walk_buckets(&mut trees, meta)?;
+    let (mut buckets, blocks) = walk_buckets(&mut trees, meta)?;
+    buckets.extend(blocks);
     let roots = [&meta.free, &meta.main].into_iter().chain(&buckets);
     let mut pages = META_PAGES + trees.places.free_pages;
     for tree in roots {
@@ -140,23 +152,57 @@ fn check_ends(mut trees: Trees, meta: &Meta) -> Result<(), PageDamage> {
 
 fn check_store(mut trees: Trees, meta: &Meta) -> Result<Checked, PageDamage> {
     walk_free(&mut trees, meta)?;
-    let buckets = walk_buckets(&mut trees, meta)?;
+    let (buckets, blocks) = walk_buckets(&mut trees, meta)?;
+    let (mut stubs, mut joined) = (RowList::default(), RowList::default());
     let mut checked = Checked {
         used_pages: META_PAGES + meta.free.pages() + meta.main.pages(),
         ..Checked::default()
     };
     for (bucket, tree) in Bucket::ALL.into_iter().zip(&buckets) {
         trees.walk(bucket.name(), tree, Tree::PLAIN, &mut |_, node| {
-            check_row(bucket, node)
+            let (key, entry) = plain_entry(node)?;
+            match row::open_stub(bucket, key, entry) {
+                Some(len) => stubs.add(key, len),
+                None => check_row(bucket, key, entry)?,
+            }
+            Ok(())
         })?;
         checked.rows += tree.entries;
         checked.used_pages += tree.pages();
+    }
+    if let Some(blocks) = &blocks {
+        let mut rows = Collector::default();
+        let mut check = |key: &[u8], sealed: &[u8]| {
+            joined.add(key, sealed.len());
+            check_row(Bucket::Key, key, sealed)
+        };
+        trees.walk(pieces::DATABASE, blocks, Tree::PLAIN, &mut |_, node| {
+            rows.add(plain_entry(node)?, &mut check)
+        })?;
+        rows.finish(&mut check)?;
+        checked.used_pages += blocks.pages();
+    }
+    if stubs != joined {
+        return Err(PageDamage::Tree {
+            tree: pieces::DATABASE.into(),
+            reason: "has other rows than the bucket of keys",
+        });
     }
     trees.places.check_end()?;
     Ok(Checked {
         free_pages: trees.places.free_pages,
         ..checked
     })
+}
+
+/// A checksum of the keys and lengths of rows.
+#[derive(Default, PartialEq, Eq)]
+struct RowList(u32);
+
+impl RowList {
+    fn add(&mut self, key: &[u8], len: usize) {
+        self.0 = crc32c::crc32c_append(crc32c::crc32c_append(self.0, key), &len.to_le_bytes());
+    }
 }
 
 /// Registers all free pages.
@@ -181,8 +227,8 @@ fn walk_free(trees: &mut Trees, meta: &Meta) -> Result<(), PageDamage> {
     Ok(())
 }
 
-/// Returns the trees of all buckets, in the order of [`Bucket::ALL`].
-fn walk_buckets(trees: &mut Trees, meta: &Meta) -> Result<Vec<Tree>, PageDamage> {
+/// Returns the trees of all buckets, in the order of [`Bucket::ALL`], and that of the pieces.
+fn walk_buckets(trees: &mut Trees, meta: &Meta) -> Result<(Vec<Tree>, Option<Tree>), PageDamage> {
     let mut found = Vec::new();
     trees.walk("buckets", &meta.main, Tree::PLAIN, &mut |_, node| {
         let tree = Tree::parse(node.data).filter(|_| node.flags == page::NODE_IS_TREE);
@@ -192,6 +238,10 @@ fn walk_buckets(trees: &mut Trees, meta: &Meta) -> Result<Vec<Tree>, PageDamage>
         ));
         Ok(())
     })?;
+    let blocks = found
+        .iter()
+        .position(|(name, _)| name == pieces::DATABASE.as_bytes());
+    let blocks = blocks.map(|place| found.swap_remove(place).1);
     if found.len() > Bucket::ALL.len() {
         return Err(PageDamage::Tree {
             tree: "buckets".into(),
@@ -209,13 +259,17 @@ fn walk_buckets(trees: &mut Trees, meta: &Meta) -> Result<Vec<Tree>, PageDamage>
         })?;
         in_order.push(found.swap_remove(place).1);
     }
-    Ok(in_order)
+    Ok((in_order, blocks))
 }
 
-fn check_row(bucket: Bucket, node: &TreeEntry<'_>) -> Result<(), PageDamage> {
+fn plain_entry<'n>(node: &TreeEntry<'n>) -> Result<Row<'n>, PageDamage> {
     if node.flags != 0 {
         return Err(node.damage("row is of another kind"));
     }
-    row::open(bucket, node.key, node.data).map_err(|error| PageDamage::Row(error.into()))?;
+    Ok((node.key, node.data))
+}
+
+fn check_row(bucket: Bucket, key: &[u8], sealed: &[u8]) -> Result<(), PageDamage> {
+    row::open(bucket, key, sealed).map_err(|error| PageDamage::Row(error.into()))?;
     Ok(())
 }

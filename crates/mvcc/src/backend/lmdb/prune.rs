@@ -38,7 +38,7 @@ pub(super) fn read_ahead(generation: &Generation, txn: &RwTxn<'_>, deletes: &[Op
             && let Ok(Some(sealed)) = generation.database(bucket).get(txn, key)
             && sealed.len() > ROW_BYTES_MAX
         {
-            page_cache::request(&sealed[..1]);
+            page_cache::request([&sealed[..1]]);
         }
     }
 }

@@ -13,14 +13,15 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
 use super::directory::GenerationDirectory;
-use super::generation::{Appends, Generation, Syncs};
+use super::generation::{Generation, Syncs};
 use super::pages::Age;
 use super::read_txn::LmdbReadTxn;
 use super::verify::verify;
 use super::walk::WalkPosition;
-use super::{Lmdb, Writer};
+use super::write_txn::{self, Appends};
+use super::{Lmdb, Writer, format};
 use crate::Error;
-use crate::backend::{Bucket, Incoming, Prepare, WriteBatch};
+use crate::backend::{Backend as _, Bucket, Incoming, Prepare, WriteBatch};
 
 /// Number of batches that may wait for the next sync. More would fill the page cache, and writes of
 /// the store in use would wait for them.
@@ -74,7 +75,7 @@ struct Receiving {
     /// `None` once it is closed.
     target: Option<Arc<Generation>>,
     syncer: Syncer,
-    scratch: Vec<u8>,
+    may_pack: bool,
     verifies_keys: bool,
     _slot: Slot,
 }
@@ -89,7 +90,7 @@ pub(super) fn begin(lmdb: &Lmdb, number: u64) -> Result<Box<dyn Incoming>, Error
         number,
         syncer: Syncer::start(Arc::clone(&target))?,
         target: Some(target),
-        scratch: Vec::new(),
+        may_pack: lmdb.may_pack(),
         verifies_keys: lmdb.options.verifies_received_keys,
         _slot: slot,
     }))
@@ -100,11 +101,7 @@ impl Incoming for Receiving {
         let Some(target) = &self.target else {
             return Err(Error::Poisoned);
         };
-        let mut txn = target.write()?;
-        for op in &batch.ops {
-            target.apply(&mut txn, op, Appends::Strict, &mut self.scratch)?;
-        }
-        target.commit(txn)?;
+        write_txn::commit(target, &batch.ops, Appends::Strict, self.may_pack)?;
         self.syncer.written()
     }
 
@@ -112,7 +109,11 @@ impl Incoming for Receiving {
         self.target
             .as_ref()
             .ok_or(Error::Poisoned)?
-            .allow_compressed()
+            .raise_format(format::for_compressed(self.may_pack))
+    }
+
+    fn allow_packed(&mut self) {
+        self.may_pack = true;
     }
 
     fn finish(mut self: Box<Self>) -> Result<(), Error> {

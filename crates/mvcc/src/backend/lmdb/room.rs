@@ -1,8 +1,8 @@
 //! What still fits when the disk is full.
 //!
 //! A commit takes free pages of the file, then the blocks reserved behind it, then those of the
-//! disk. Nobody can tell in advance whether free pages will do: a long row needs adjacent ones, a
-//! reader holds on to recently freed ones, and some file systems need new blocks to overwrite old
+//! disk. Nobody can tell in advance whether free pages will do: before format 3 a long row needs
+//! adjacent ones, a reader holds on to recently freed ones, and some file systems need new blocks to overwrite old
 //! ones. So [`room`] is an estimate that learns from commits, and a commit that fails all the same
 //! is rolled back.
 

@@ -7,19 +7,48 @@
 //! LMDB's pages have no checksums, and rows of a misplaced page would look valid. So the checksum
 //! also covers the place of the row: the bucket's name, a zero byte, the key's length (2 bytes,
 //! little endian), and the key. The value follows.
+//!
+//! If those bytes are in pieces (`pieces.rs`), the bucket has a *stub* in their place. Its checksum is
+//! inverted, so no value can be taken for one.
+//!
+//! ```text
+//! length of the value, 4 bytes, little endian | inverted CRC-32C, 4 bytes, little endian
+//! ```
 
 use super::super::Bucket;
 use crate::Error;
 
 /// Bytes that a row has in addition to its value.
 pub(super) const TRAILER_BYTES: usize = 4;
+pub(super) const STUB_BYTES: usize = 4 + TRAILER_BYTES;
 
 /// Replaces the content of `row` with `value` and its checksum.
 pub(super) fn seal(bucket: Bucket, key: &[u8], value: &[u8], row: &mut Vec<u8>) {
     row.clear();
     row.reserve(value.len() + TRAILER_BYTES);
     row.extend_from_slice(value);
-    row.extend_from_slice(&checksum(bucket, key, value).to_le_bytes());
+    row.extend_from_slice(&trailer(bucket, key, value));
+}
+
+pub(super) fn trailer(bucket: Bucket, key: &[u8], value: &[u8]) -> [u8; TRAILER_BYTES] {
+    checksum(bucket, key, value).to_le_bytes()
+}
+
+/// Replaces the content of `row` with the stub for `value`.
+pub(super) fn seal_stub(key: &[u8], value: &[u8], row: &mut Vec<u8>) -> Result<(), Error> {
+    let len = u32::try_from(value.len()).map_err(|error| Error::backend("put row", error))?;
+    row.clear();
+    row.extend(len.to_le_bytes());
+    row.extend((!checksum(Bucket::Key, key, row)).to_le_bytes());
+    Ok(())
+}
+
+/// Returns the length of the pieces, if this is an undamaged stub.
+pub(super) fn open_stub(bucket: Bucket, key: &[u8], row: &[u8]) -> Option<usize> {
+    let (len, trailer) = row.split_first_chunk()?;
+    let trailer = u32::from_le_bytes(trailer.try_into().ok()?);
+    let is_stub = bucket == Bucket::Key && trailer == !checksum(bucket, key, len);
+    is_stub.then(|| u32::from_le_bytes(*len) as usize + TRAILER_BYTES)
 }
 
 /// Returns the value in `row`.
@@ -46,17 +75,13 @@ pub(super) fn open<'r>(bucket: Bucket, key: &[u8], row: &'r [u8]) -> Result<&'r 
 /// # Errors
 /// [`Error::Corrupt`] if the checksum is missing.
 pub(super) fn value_bytes(bucket: Bucket, key: &[u8], row: &[u8]) -> Result<usize, Error> {
-    let value_bytes = row.len().checked_sub(TRAILER_BYTES);
+    let sealed_bytes = open_stub(bucket, key, row).unwrap_or(row.len());
+    let value_bytes = sealed_bytes.checked_sub(TRAILER_BYTES);
     value_bytes.ok_or_else(|| Error::Corrupt {
         bucket: bucket.name(),
         key: key.to_vec(),
         reason: "no checksum",
     })
-}
-
-/// Returns the value of a row that [`open`] has accepted.
-pub(super) fn value(sealed: &[u8]) -> &[u8] {
-    &sealed[..sealed.len() - TRAILER_BYTES]
 }
 
 fn checksum(bucket: Bucket, key: &[u8], value: &[u8]) -> u32 {

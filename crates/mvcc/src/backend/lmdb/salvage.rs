@@ -20,6 +20,7 @@ impl Lmdb {
         let found = GenerationDirectory::find(damaged)?;
         let (directory, number) =
             found.ok_or_else(|| at("find generation", damaged)("there is none"))?;
+        self.allow_packed();
         self.allow_compressed()?;
         let (mut ops, mut bytes) = (Vec::new(), 0);
         let lost = pages::visit_intact(&directory.data_file(number), |bucket, key, value| {

@@ -7,6 +7,7 @@ mod damage;
 #[cfg(unix)]
 mod full_disk;
 mod measure;
+mod pieces;
 mod prune;
 mod torn_meta;
 
@@ -50,6 +51,7 @@ impl Subject for OnDisk {
         assert!(matches!(recovered, RecoveredState::Newest), "{recovered:?}");
         assert_eq!(checked.rows, lmdb.verify().unwrap());
         assert!(checked.used_pages > 0);
+        lmdb.allow_packed();
         Self { lmdb, directory }
     }
 
@@ -59,7 +61,9 @@ impl Subject for OnDisk {
 }
 
 fn open(path: &Path) -> Lmdb {
-    Lmdb::open(path, LmdbOptions::default()).unwrap()
+    let lmdb = Lmdb::open(path, LmdbOptions::default()).unwrap();
+    lmdb.allow_packed();
+    lmdb
 }
 
 /// Returns names and contents of all files, except for LMDB's lock file, which contains no data.

@@ -5,13 +5,14 @@ use std::ops::{Bound, ControlFlow};
 
 use super::super::Bucket;
 use super::read_txn::LmdbReadTxn;
+use super::row::TRAILER_BYTES;
 use crate::Error;
 
 /// Bytes of rows in one step: enough to be worth a transaction, but few enough that it does not pin
 /// pages for long.
 pub(super) const STEP_BYTES: u64 = 16 << 20;
 
-/// Called by a step with the bucket, the key, and the value with its checksum.
+/// Called by a step with the bucket, the key, and the value.
 pub(super) type RowVisitor<'v> = dyn FnMut(Bucket, &[u8], &[u8]) -> Result<(), Error> + 'v;
 
 /// The position of a walk. Buckets are visited one after the other, and rows in key order.
@@ -97,10 +98,10 @@ fn step_in_bucket(
     };
     let mut outcome = Ok(());
     let mut stopped_at = None;
-    read_txn.scan_sealed(bucket, (low, Bound::Unbounded), &mut |key, sealed| {
-        outcome = visit(bucket, key, sealed);
+    read_txn.scan_within(bucket, (low, Bound::Unbounded), &mut |key, value| {
+        outcome = visit(bucket, key, value);
         visited.rows += 1;
-        visited.bytes += (key.len() + sealed.len()) as u64;
+        visited.bytes += (key.len() + value.len() + TRAILER_BYTES) as u64;
         if outcome.is_err() || visited.bytes >= bytes_max {
             stopped_at = Some(key.to_vec());
             return ControlFlow::Break(());

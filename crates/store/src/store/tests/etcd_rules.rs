@@ -433,3 +433,15 @@ fn a_snapshot_without_a_level_keeps_etcds_rules() {
     member.reopen();
     assert_eq!(member.store.level(), ClusterLevel::ETCD_PEERS);
 }
+
+#[test]
+fn a_snapshot_from_an_etcd_does_not_lower_the_level() {
+    let (mut leader, mut member) = (Session::new(), Session::new());
+    leader.store.adopt_level(ClusterLevel::ETCD_PEERS);
+    member.store.adopt_level(ClusterLevel::PACKED_ROWS);
+    member.command("put a 1");
+    leader.command("put a 1");
+    leader.command("put a 2");
+    member.receive_from(&mut leader);
+    assert_eq!(member.store.level(), ClusterLevel::PACKED_ROWS);
+}

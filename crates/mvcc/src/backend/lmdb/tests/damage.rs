@@ -3,7 +3,7 @@
 use std::io::Write as _;
 
 use super::*;
-use crate::backend::conformance::{Model, delete};
+use crate::backend::conformance::{Model, delete, revision_key};
 use crate::revision::encode_revision;
 use crate::{KeySpace, KeySpaceOptions, Revision};
 
@@ -140,11 +140,11 @@ fn another_format_is_refused_and_nothing_is_written() {
     let (directory, _) = closed(10);
     let format = directory.path().join("1").join("FORMAT");
     fs::create_dir(directory.path().join("2.tmp")).unwrap();
-    fs::write(&format, "ferrod-mvcc generation, format 3\n").unwrap();
+    fs::write(&format, "ferrod-mvcc generation, format 4\n").unwrap();
     let before = files(directory.path());
     let error = open_error(directory.path());
     assert!(
-        error.contains("format 3") && error.contains("1/FORMAT"),
+        error.contains("format 4") && error.contains("1/FORMAT"),
         "{error}"
     );
     assert_eq!(files(directory.path()), before);
@@ -203,6 +203,8 @@ pub(super) fn batch_for_all_kinds_of_pages(n: u8) -> Vec<Op> {
         .map(|bucket| put(bucket, &[n], bucket.name().as_bytes()))
         .into();
     ops.push(put(Bucket::Key, &[n, n], &vec![n; 9_000]));
+    ops.push(delete(Bucket::Key, &revision_key((n / 2).into())));
+    ops.push(put(Bucket::Key, &revision_key(n.into()), &vec![n; 5_000]));
     ops.extend(
         (0..40).map(|row| put(Bucket::Auth, &[&[row, n][..], &[1; 300]].concat(), b"<row>")),
     );
@@ -210,8 +212,8 @@ pub(super) fn batch_for_all_kinds_of_pages(n: u8) -> Vec<Op> {
     ops
 }
 
-/// Returns a closed store with all kinds of pages (branches, leaves, large values, a free list),
-/// its data file, and the states that a reader may find: the last one and the one before.
+/// Returns a closed store with all kinds of pages (branches, leaves, large values, pieces, a free
+/// list), its data file, and the states that a reader may find: the last one and the one before.
 fn closed_with_all_kinds_of_pages() -> (TempDir, PathBuf, [Model; 2]) {
     let OnDisk { lmdb, directory } = OnDisk::create();
     let mut model = Model::default();

@@ -7,10 +7,7 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 
 use super::*;
-
-fn key(n: u64) -> Vec<u8> {
-    [&n.to_be_bytes()[..], b"_", &0_u64.to_be_bytes()].concat()
-}
+use crate::backend::conformance::revision_key as key;
 
 fn delete(n: u64) -> Op {
     Op::Delete {
