@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ferrod_framing::PREFIX_BYTES;
 use ferrod_metrics::Operation;
-use ferrod_mvcc::{RangeResult, Reader, RowRef};
+use ferrod_mvcc::{RangeResult, Reader};
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::request_op::Request as Op;
 use ferrod_proto::etcdserverpb::{
@@ -81,9 +81,8 @@ fn read_range(
     let query = ferrod_store::query(request)?;
     let view = reader.view();
     let mut rows = RangeReply::new();
-    let mut push = |row: RowRef<'_>| rows.push(row.encoded);
     let found = reader
-        .range(&view, &query, &mut push)
+        .range_into(&view, &query, &mut rows)
         .map_err(ferrod_store::Error::Storage)?;
     Ok((rows, found))
 }

@@ -1,7 +1,7 @@
 //! Encodes a `RangeResponse` directly from stored rows.
 //!
 //! A row is stored as the encoded `KeyValue` that the response contains, so each row is copied
-//! once, after a tag and its length. The gRPC prefix and the header come first, but are only known
+//! or expanded once, after a tag and its length. The gRPC prefix and the header come first, but are only known
 //! at the end. So space is reserved for them at the beginning. A long response consists of several
 //! buffers, which are never copied again.
 
@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use ferrod_framing::{MESSAGE_BYTES_MAX, PREFIX_BYTES, prefix};
+use ferrod_mvcc::RowBuffer;
 use ferrod_proto::etcdserverpb::ResponseHeader;
 use prost::Message;
 use prost::encoding::{encode_varint, encoded_len_varint};
@@ -56,22 +57,29 @@ impl RangeReply {
 
     /// Appends a row, which is an encoded `KeyValue`.
     pub(crate) fn push(&mut self, row: &[u8]) {
-        let len = 1 + encoded_len_varint(row.len() as u64) + row.len();
+        if let Some(out) = self.begin_field(row.len()) {
+            out.put_slice(row);
+        }
+    }
+
+    /// Appends what precedes a row, and returns the buffer for it.
+    fn begin_field(&mut self, row_len: usize) -> Option<&mut BytesMut> {
+        let len = 1 + encoded_len_varint(row_len as u64) + row_len;
         self.message_bytes += len;
         self.rows += 1;
         if self.message_bytes > self.bytes_max {
             // The response will be an error that names the size.
             self.full = VecDeque::new();
             self.current = BytesMut::new();
-            return;
+            return None;
         }
         if self.current.len() + len > PIECE_BYTES && !self.current.is_empty() {
             let piece = std::mem::replace(&mut self.current, BytesMut::with_capacity(PIECE_BYTES));
             self.full.push_back(piece.freeze());
         }
         self.current.put_u8(KVS_TAG);
-        encode_varint(row.len() as u64, &mut self.current);
-        self.current.put_slice(row);
+        encode_varint(row_len as u64, &mut self.current);
+        Some(&mut self.current)
     }
 
     /// Number of rows.
@@ -109,6 +117,12 @@ impl RangeReply {
         let first = self.full.front_mut().expect("one piece was just pushed");
         *first = fill_room(std::mem::take(first), &front);
         Ok(self.full)
+    }
+}
+
+impl RowBuffer for RangeReply {
+    fn begin_row(&mut self, _key: &[u8], len: usize) -> Option<&mut BytesMut> {
+        self.begin_field(len)
     }
 }
 

@@ -5,9 +5,9 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf as _, Bytes, BytesMut};
 use ferrod_framing::{MESSAGE_BYTES_MAX, PREFIX_BYTES};
-use ferrod_mvcc::{RangeQuery, RangeResult, Reader, RowRef, SortOrder, SortTarget};
+use ferrod_mvcc::{RangeQuery, RangeResult, Reader, RowBuffer, RowRef, SortOrder, SortTarget};
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::RangeRequest;
 use ferrod_store::{authorize, validate};
@@ -119,7 +119,7 @@ async fn sorted(
     let header = engine.header(found.revision);
     let last = last.finish(Some(&header), found.more, found.count);
     messages.push_back(last.and_then(wrap));
-    let bytes = messages.iter().flatten().map(Bytes::len).sum();
+    let bytes = messages.iter().flatten().map(Pieces::remaining).sum();
     let ready = EncodedMessages {
         unsent: call.limits.unsent.add(bytes),
         messages,
@@ -129,7 +129,7 @@ async fn sorted(
 
 /// A stream of messages that are already encoded.
 struct EncodedMessages {
-    messages: VecDeque<Result<Bytes, Status>>,
+    messages: VecDeque<Result<Pieces, Status>>,
     unsent: Option<Arc<UnsentResponse>>,
 }
 
@@ -138,7 +138,10 @@ impl Stream for EncodedMessages {
 
     fn poll_next(mut self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let message = self.messages.pop_front();
-        let part = |message| Pieces::part_of(self.unsent.as_ref(), message);
+        let part = |mut message: Pieces| {
+            message.unsent.clone_from(&self.unsent);
+            message
+        };
         Poll::Ready(message.map(|message| message.map(part)))
     }
 }
@@ -178,19 +181,31 @@ impl Chunk {
             target: SortTarget::Key,
             ..ferrod_store::query(request)?
         };
-        let (mut rows, mut last_key) = (RangeReply::new(), Vec::new());
-        let mut push = |row: RowRef<'_>| {
-            rows.push(row.encoded);
-            last_key.clear();
-            last_key.extend_from_slice(row.key);
+        let mut buffer = ChunkBuffer {
+            rows: RangeReply::new(),
+            last_key: Vec::new(),
         };
-        let found = reader.range(&reader.view(), &query, &mut push);
+        let found = reader.range_into(&reader.view(), &query, &mut buffer);
+        let ChunkBuffer { rows, last_key } = buffer;
         Ok(Chunk {
             found: found.map_err(ferrod_store::Error::Storage)?,
             unsent: unsent.add(rows.row_bytes()),
             rows,
             last_key,
         })
+    }
+}
+
+/// A chunk that is being read.
+struct ChunkBuffer {
+    rows: RangeReply,
+    last_key: Vec<u8>,
+}
+
+impl RowBuffer for ChunkBuffer {
+    fn begin_row(&mut self, key: &[u8], len: usize) -> Option<&mut BytesMut> {
+        key.clone_into(&mut self.last_key);
+        self.rows.begin_row(key, len)
     }
 }
 
@@ -207,7 +222,7 @@ impl RangeRows {
         }
         let mut chunk = self.read_chunk().await?;
         let unsent = chunk.unsent.take();
-        let mut message = Pieces::from(self.message_of(chunk)?);
+        let mut message = self.message_of(chunk)?;
         message.unsent = unsent;
         Ok(Some((message, self)))
     }
@@ -232,7 +247,7 @@ impl RangeRows {
     }
 
     /// Encodes a chunk, and moves behind it.
-    fn message_of(&mut self, chunk: Chunk) -> Result<Bytes, Status> {
+    fn message_of(&mut self, chunk: Chunk) -> Result<Pieces, Status> {
         let (rows, found) = (chunk.rows, chunk.found);
         if self.pinned == 0 {
             self.pinned = found.revision;
@@ -278,20 +293,17 @@ impl RangeRows {
     }
 }
 
-/// Encodes a `RangeResponse` as field 1 of a `RangeStreamResponse`.
-fn wrap(pieces: std::collections::VecDeque<Bytes>) -> Result<Bytes, Status> {
+/// Encodes a `RangeResponse` as field 1 of a `RangeStreamResponse`, without copying it.
+fn wrap(mut pieces: VecDeque<Bytes>) -> Result<Pieces, Status> {
     let inner: usize = pieces.iter().map(Bytes::len).sum::<usize>() - PREFIX_BYTES;
     let field = 1 + encoded_len_varint(inner as u64) + inner;
     let prefix = ferrod_framing::prefix(field, MESSAGE_BYTES_MAX)?;
-    let mut out = BytesMut::with_capacity(PREFIX_BYTES + field);
+    let mut out = BytesMut::with_capacity(PREFIX_BYTES + field - inner);
     out.extend_from_slice(&prefix);
     out.extend_from_slice(&[1 << 3 | 2]);
     encode_varint(inner as u64, &mut out);
-    let mut skip = PREFIX_BYTES;
-    for piece in pieces {
-        let from = skip.min(piece.len());
-        out.extend_from_slice(&piece[from..]);
-        skip -= from;
-    }
-    Ok(out.freeze())
+    let mut message = Pieces::from(out.freeze());
+    pieces[0].advance(PREFIX_BYTES);
+    pieces.into_iter().for_each(|piece| message.push(piece));
+    Ok(message)
 }
