@@ -37,6 +37,8 @@ pub enum Scenario {
     Replacement,
     /// A ferrod joins by the log of an etcd, and then keeps or raises the version of the cluster.
     Versions,
+    /// A ferrod packs the rows of an etcd, unless its level is held.
+    Formats,
     /// Each member serves leases, reads, logins and promotions, whichever kind leads.
     Requests,
     /// The first proposal of a ferrod that restarts reaches an etcd that leads.
@@ -117,6 +119,7 @@ pub fn run(options: &Options) -> Result<()> {
         let done = run_test(async |folder| match scenario {
             Scenario::Replacement => replacement::there_and_back(&programs, folder).await,
             Scenario::Versions => replacement::versions(&programs, folder).await,
+            Scenario::Formats => replacement::formats(&programs, folder).await,
             Scenario::Requests => requests::at_each_member(&programs, folder).await,
             Scenario::Restarts => requests::after_restarts(&programs, folder).await,
             Scenario::Move => waits::during_a_move(&programs, folder).await,

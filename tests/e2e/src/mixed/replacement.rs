@@ -5,11 +5,14 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::certificates::{issue, new_ca};
 use ferrod_harness::clock::poll;
+use ferrod_harness::member_files::data_file;
 use ferrod_harness::{Cluster, Load, PATIENCE, Program, pages};
 use ferrod_proto::etcdserverpb::MemberPromoteRequest;
+use ferrod_store::ClusterLevel;
 use ferrod_tls::sets::Purpose;
 
 use super::Programs;
+use crate::upgrade::wait_for_level;
 
 const RECEIVED: &str = "etcd_network_snapshot_receive_success";
 
@@ -47,6 +50,36 @@ pub(super) async fn there_and_back(programs: &Programs, folder: &Path) -> Result
     cluster.start_all().await?;
     cluster.verify(&load.finish().await?).await?;
     cluster.check_same_data().await
+}
+
+/// The rows from an etcd are packed at once, unless the level is held. The level follows when the etcd
+/// has left.
+pub(super) async fn formats(programs: &Programs, folder: &Path) -> Result<()> {
+    let programs = programs
+        .flag("--snapshot-count=5")
+        .flag("--snapshot-catchup-entries=1");
+    for (level, format) in [
+        (ClusterLevel::ETCD_PEERS, "format 2\n"),
+        (ClusterLevel::PACKED_ROWS, "format 3\n"),
+    ] {
+        let folder = folder.join(level.to_string());
+        let mut cluster = Cluster::start(programs.etcd.clone(), &folder, 1).await?;
+        for key in 0..20 {
+            cluster.put(0, &key.to_string(), vec![7; 4200]).await?;
+        }
+        let ferrod = programs
+            .ferrod
+            .clone()
+            .flag(format!("--max-cluster-level={level}"));
+        let new = join(&mut cluster, &ferrod, 0).await?;
+        let file = data_file(cluster.setup(new))?.with_file_name("FORMAT");
+        let found = std::fs::read_to_string(file)?;
+        ensure!(found.ends_with(format), "level {level}: {found}");
+        cluster.move_leader(new).await?;
+        cluster.remove(0, new).await?;
+        wait_for_level(&cluster, level.0).await?;
+    }
+    Ok(())
 }
 
 fn with_tls(programs: &Programs, folder: &Path) -> Result<Programs> {

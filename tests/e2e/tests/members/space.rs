@@ -7,6 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use ferrod_harness::clock::poll;
 use ferrod_harness::disk::SmallDisk;
 use ferrod_harness::programs::tool;
+use ferrod_harness::programs::{restore, tool};
 use ferrod_harness::{Client, Cluster, PATIENCE, Program, pages, run_test};
 use ferrod_proto::etcdserverpb::alarm_request::AlarmAction;
 use ferrod_proto::etcdserverpb::request_op::Request as Op;
@@ -19,6 +20,11 @@ use tonic::{Code, Status};
 /// Values take their full length on disk.
 fn plain() -> Program {
     Program::new(super::FERROD).flag("--backend-compression=false")
+}
+
+/// Long values also need adjacent pages.
+fn unpacked() -> Program {
+    plain().flag("--max-cluster-level=4")
 }
 
 /// Puts 100 keys at once.
@@ -93,9 +99,12 @@ async fn wait_for_page(cluster: &Cluster, member: usize, path: &str, words: &str
 }
 
 /// Runs a test with one member on a small disk, where this user may mount one.
-fn on_small_disk(test: impl AsyncFnOnce(&mut Cluster, &SmallDisk) -> Result<()>) -> Result<()> {
+fn on_small_disk(
+    program: Program,
+    test: impl AsyncFnOnce(&mut Cluster, &SmallDisk) -> Result<()>,
+) -> Result<()> {
     run_test(async |folder| {
-        let mut cluster = Cluster::new(plain(), folder, 1)?;
+        let mut cluster = Cluster::new(program, folder, 1)?;
         let data_dir = cluster.setup(0).data_dir();
         // The log has room, so that the database is what runs out.
         let wal_dir = format!("--wal-dir={}", folder.join("wal").display());
@@ -137,6 +146,38 @@ fn space_that_is_being_freed_raises_no_alarm() -> Result<()> {
     })
 }
 
+/// Each of these encrypted values would take two whole pages.
+#[test]
+fn a_restored_member_and_one_that_joins_it_pack_their_rows() -> Result<()> {
+    run_test(async |folder| {
+        let cluster = Cluster::start(plain(), &folder.join("first"), 1).await?;
+        let (client, mut value) = (cluster.client(0).await?, vec![0; 4200]);
+        fastrand::Rng::with_seed(1).fill(&mut value);
+        for key in 0..300 {
+            client.put(key.to_string(), value.clone()).await?;
+        }
+        let (ferroctl, backup) = (Path::new(super::FERROCTL), folder.join("backup.db"));
+        let endpoint = format!("--endpoints={}", cluster.setup(0).endpoint());
+        tool(
+            ferroctl,
+            &[&endpoint, "snapshot", "save", &backup.display().to_string()],
+        )?;
+        let mut restored = Cluster::new(plain(), &folder.join("second"), 1)?;
+        restore(ferroctl, &backup, restored.setup(0))?;
+        restored.start_all().await?;
+        restored.add(0, true).await?;
+        restored.restart(1).await?;
+        for member in [0, 1] {
+            let used = restored.status(member).await?.db_size_in_use;
+            ensure!(
+                (4200..5250).contains(&(used / 300)),
+                "member {member} uses {used} bytes"
+            );
+        }
+        Ok(())
+    })
+}
+
 #[test]
 fn a_slow_backup_gives_way_at_the_quota() -> Result<()> {
     run_test(async |folder| {
@@ -159,13 +200,14 @@ fn a_slow_backup_gives_way_at_the_quota() -> Result<()> {
 /// covers: D-11
 #[test]
 fn long_rows_do_not_end_a_member_whose_free_pages_are_scattered() -> Result<()> {
-    write_long_rows_between_scattered_pages(|_| Ok(()))
+    write_long_rows_between_scattered_pages(plain(), |_| Ok(()))?;
+    write_long_rows_between_scattered_pages(unpacked(), |_| Ok(()))
 }
 
 /// covers: D-11
 #[test]
 fn a_commit_that_finds_no_reserve_is_written_later() -> Result<()> {
-    write_long_rows_between_scattered_pages(|data_dir| {
+    write_long_rows_between_scattered_pages(unpacked(), |data_dir| {
         // A copy of the file has no blocks behind its end either.
         let file = File::options()
             .write(true)
@@ -174,8 +216,11 @@ fn a_commit_that_finds_no_reserve_is_written_later() -> Result<()> {
     })
 }
 
-fn write_long_rows_between_scattered_pages(while_stopped: fn(&Path) -> Result<()>) -> Result<()> {
-    on_small_disk(async |cluster, disk| {
+fn write_long_rows_between_scattered_pages(
+    program: Program,
+    while_stopped: fn(&Path) -> Result<()>,
+) -> Result<()> {
+    on_small_disk(program, async |cluster, disk| {
         let client = cluster.client(0).await?;
         for batch in 0..180 {
             put_many(&client, |key| format!("{}/{batch}/{key}", key % 2), 3000).await?;
@@ -214,7 +259,7 @@ fn write_long_rows_between_scattered_pages(while_stopped: fn(&Path) -> Result<()
 /// covers: D-11
 #[test]
 fn a_delete_that_would_block_a_full_disk_is_refused_and_works_in_parts() -> Result<()> {
-    on_small_disk(async |cluster, disk| {
+    on_small_disk(plain(), async |cluster, disk| {
         let client = cluster.client(0).await?;
         for batch in 0..200 {
             put_many(&client, |key| format!("junk/{batch:03}/{key:0900}"), 1).await?;

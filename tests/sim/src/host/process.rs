@@ -125,6 +125,9 @@ impl Process {
             .keyspace()
             .views()
             .set_compression(!(host.id + host.life).is_multiple_of(3));
+        if (host.id + host.life).is_multiple_of(2) {
+            store.keyspace().views().allow_packed();
+        }
         let from = starting_point(&mut store)?;
         let notes = Notes::default();
         let clock: Arc<dyn Clock> = host.clock.clone();

@@ -35,6 +35,12 @@ pub(super) async fn keys(client: &Client) -> Result<()> {
     client.put("/empty", "").await?;
     // Longer than a page of the database.
     client.put("/large", "0123456789".repeat(2000)).await?;
+    // Not compressible, and so in pieces that share a page.
+    for seed in 0..2 {
+        let mut noise = vec![0; 2500];
+        fastrand::Rng::with_seed(seed).fill(&mut noise);
+        client.put(format!("/noise/{seed}"), noise).await?;
+    }
     let puts = ["/dir/a", "/dir/b", "/dir/c"].map(|key| txn::put(key, "together"));
     client.txn(Txn::when([]).then(puts)).await?;
     client.delete(KeyRange::prefix("/dir/")).await?;
