@@ -6,7 +6,6 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use ferrod_harness::clock::poll;
 use ferrod_harness::disk::SmallDisk;
-use ferrod_harness::programs::tool;
 use ferrod_harness::programs::{restore, tool};
 use ferrod_harness::{Client, Cluster, PATIENCE, Program, pages, run_test};
 use ferrod_proto::etcdserverpb::alarm_request::AlarmAction;
