@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::{
     AuditLogConfig, AutoCompaction, Backups, ContinuousBackup, DiscoveryService,
-    DistributedTracing, FeatureGates, Gate, MemberUrl, Security,
+    DistributedTracing, FeatureGates, Gate, MemberUrl, PrefixQuotas, Security,
 };
 use ferrod_datadir::{Directories, layout};
 
@@ -31,6 +31,11 @@ pub struct Config {
     pub raft: RaftConfig,
     /// Storage on disk.
     pub storage: StorageConfig,
+    /// Limits for the bytes below prefixes.
+    pub prefix_quotas: PrefixQuotas,
+    /// The memory that keys and leases may take. 0 means a share of the machine's, and a negative
+    /// number no limit.
+    pub memory_quota_bytes: i64,
     /// Whether the data directory may be on a network file system.
     pub allows_network_file_system: bool,
     /// Limits for requests and connections of clients.

@@ -11,8 +11,8 @@ use crate::sources::FlagSettings;
 use crate::{
     AuditLogConfig, AuthConfig, AutoCompaction, Backups, ClientLimits, ClusterConfig, ClusterState,
     CompactionConfig, Config, ContinuousBackup, CorruptionCheckConfig, DiscoveryService,
-    DistributedTracing, FeatureGates, Gate, ListenConfig, Quota, RaftConfig, Srv, StorageConfig,
-    WebConfig, security,
+    DistributedTracing, FeatureGates, Gate, ListenConfig, PrefixQuotas, Quota, RaftConfig, Srv,
+    StorageConfig, WebConfig, security,
 };
 
 /// Flags that only tune etcd's storage. They are accepted and have no effect, and the help text
@@ -47,6 +47,7 @@ pub(crate) struct ParsedParts {
     pub continuous_backup: Option<ContinuousBackup>,
     pub gates: FeatureGates,
     pub logging: ferrod_logging::LogSettings,
+    pub prefix_quotas: PrefixQuotas,
     pub tracing: Option<DistributedTracing>,
 }
 
@@ -106,6 +107,8 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
         },
         raft,
         storage,
+        prefix_quotas: parts.prefix_quotas,
+        memory_quota_bytes: options.quota_memory_bytes,
         allows_network_file_system: options.unsafe_network_file_system,
         limits,
         compaction: CompactionConfig {

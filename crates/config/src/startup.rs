@@ -403,6 +403,7 @@ impl Reader<'_> {
         let continuous_backup = backups::parse_continuous(&settings).map_err(named)?;
         let audit_log = audit_log::parse(&settings.options, &self.logging).map_err(named)?;
         let tracing = distributed_tracing::parse(&settings.options)?;
+        let prefix_quotas = settings.options.quota_prefix_bytes.join(",").parse();
         let parts = make::ParsedParts {
             audit_log,
             auto_compaction,
@@ -410,6 +411,7 @@ impl Reader<'_> {
             continuous_backup,
             gates,
             logging: self.logging.clone(),
+            prefix_quotas: prefix_quotas.map_err(named)?,
             tracing,
         };
         Ok(make::config(settings, parts))

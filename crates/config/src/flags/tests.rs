@@ -34,7 +34,7 @@ const DEFAULTS: &str = "
 name=default data-dir= wal-dir= snapshot-count=10000 snapshot-catchup-entries=5000 max-snapshots=5
 max-wals=5 heartbeat-interval=100 election-timeout=1000 initial-election-tick-advance=true
 listen-peer-urls=http://localhost:2380 listen-client-urls=http://localhost:2379
-listen-client-http-urls= listen-metrics-urls= quota-backend-bytes=0 backend-bbolt-freelist-type=
+listen-client-http-urls= listen-metrics-urls= quota-backend-bytes=0 quota-prefix-bytes= quota-memory-bytes=0 backend-bbolt-freelist-type=
 backend-batch-interval=0s backend-batch-limit=0 max-txn-ops=128 max-request-bytes=1572864
 max-inflight-write-bytes=4194304
 max-concurrent-streams=4294967295 grpc-keepalive-min-time=5s grpc-keepalive-interval=2h0m0s

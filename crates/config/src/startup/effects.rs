@@ -23,6 +23,8 @@ const LINES: &str = r#"
 --listen-client-http-urls=http://127.0.0.1:1
 --listen-metrics-urls=http://127.0.0.1:1
 --quota-backend-bytes=7
+--quota-prefix-bytes=/a/=7
+--quota-memory-bytes=7
 --backend-bbolt-freelist-type=array
 --backend-batch-interval=7s
 --backend-batch-limit=7
