@@ -9,11 +9,14 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use ferrod_node::MemberId;
 
+use crate::quotas::Quotas;
+
 /// One for each run of a member.
 #[derive(Debug, Default)]
 pub(crate) struct EngineState {
     /// The number of defragmentations that are running or waiting.
     pub(crate) defragmentations: AtomicUsize,
+    pub(crate) quotas: Quotas,
     equal_at: Mutex<BTreeMap<MemberId, i64>>,
 }
 

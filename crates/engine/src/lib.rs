@@ -10,6 +10,7 @@ pub mod database;
 
 mod engine;
 mod engine_state;
+mod quotas;
 mod request_ids;
 mod revision_times;
 
@@ -19,3 +20,9 @@ pub use engine::{
 };
 pub use request_ids::RequestIds;
 pub use revision_times::RevisionTimes;
+
+/// What only connects the crates of ferrod. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::quotas::{MemoryLimits, MemoryQuota, PrefixFill, Quota, QuotaNeed, Quotas};
+}

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use ferrod_node::MemberId;
 
 use crate::engine_state::EngineState;
+use crate::quotas::Quotas;
 
 /// Generates request ids.
 ///
@@ -28,6 +29,14 @@ impl RequestIds {
             suffix: AtomicU64::new((unix_millis & ((1 << 40) - 1)) << 8),
             state: EngineState::default(),
         }
+    }
+
+    /// Gives these quotas to the engine that gets the ids.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_quotas(mut self, quotas: Quotas) -> RequestIds {
+        self.state.quotas = quotas;
+        self
     }
 
     /// Returns the next id. Any thread may call this.

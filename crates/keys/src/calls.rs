@@ -197,6 +197,12 @@ impl CallError {
             || self.is_too_large()
             || self.code == Code::InvalidArgument
             || self.is(ApiError::TooManyRequests)
+            || self.is_over_quota()
+    }
+
+    /// Whether the quota of a prefix or of the memory is exceeded.
+    pub(crate) fn is_over_quota(&self) -> bool {
+        self.code == Code::ResourceExhausted && self.text.contains(" quota exceeded: ")
     }
 
     /// Whether the client must log in first.

@@ -233,7 +233,9 @@ fn etag(revision: i64) -> HeaderValue {
 fn status_of(error: &CallError) -> StatusCode {
     match error.code {
         _ if error.is_too_large() => StatusCode::PAYLOAD_TOO_LARGE,
-        _ if error.is(ApiError::NoSpace) => StatusCode::INSUFFICIENT_STORAGE,
+        _ if error.is(ApiError::NoSpace) || error.is_over_quota() => {
+            StatusCode::INSUFFICIENT_STORAGE
+        }
         _ if error.is_unauthenticated() => StatusCode::UNAUTHORIZED,
         _ if error.is(ApiError::FutureRevision) => StatusCode::BAD_REQUEST,
         Code::InvalidArgument => StatusCode::BAD_REQUEST,

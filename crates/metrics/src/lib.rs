@@ -43,6 +43,7 @@ mod process;
 mod process_sample;
 mod proxy;
 mod queue;
+mod quota;
 mod registrar;
 mod requests;
 mod scrape;
@@ -82,6 +83,7 @@ pub use watch::WatchSending;
 pub mod internal {
     pub use crate::outage::{Outage, OutageMetrics};
     pub use crate::queue::QueueMetrics;
+    pub use crate::quota::QuotaMetrics;
     pub use crate::steps::LongestStep;
 }
 

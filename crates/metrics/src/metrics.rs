@@ -5,6 +5,7 @@ use prometheus::{Registry, TextEncoder};
 
 use crate::outage::OutageMetrics;
 use crate::queue::QueueMetrics;
+use crate::quota::QuotaMetrics;
 use crate::registrar::Registrar;
 use crate::steps::LongestStep;
 use crate::{
@@ -71,6 +72,9 @@ pub struct Metrics {
     /// Who waits for a turn, or is refused.
     #[doc(hidden)]
     pub queue: QueueMetrics,
+    /// How full the quotas by prefix and of memory are.
+    #[doc(hidden)]
+    pub quota: QuotaMetrics,
     _always_zero: AlwaysZero,
 }
 
@@ -99,6 +103,7 @@ impl Metrics {
             latency: LatencyHistory::default(),
             outage: OutageMetrics::new(&r),
             queue: QueueMetrics::new(&r),
+            quota: QuotaMetrics::new(&r),
             _always_zero: AlwaysZero::new(&r),
             registry,
         }

@@ -22,6 +22,10 @@ pub struct QueueMetrics {
     pub refused_when_full: IntCounter,
     /// Writes that found too many committed entries waiting to be applied.
     pub refused_by_backlog: IntCounter,
+    /// Writes that exceeded the limit of a prefix.
+    pub refused_by_prefix_quota: IntCounter,
+    /// Writes that did not fit in memory.
+    pub refused_by_memory_quota: IntCounter,
 }
 
 impl QueueMetrics {
@@ -47,6 +51,8 @@ impl QueueMetrics {
             refused_at_deadline: refused.with_label_values(&["deadline"]),
             refused_when_full: refused.with_label_values(&["queue_full"]),
             refused_by_backlog: refused.with_label_values(&["backlog"]),
+            refused_by_prefix_quota: refused.with_label_values(&["prefix_quota"]),
+            refused_by_memory_quota: refused.with_label_values(&["memory_quota"]),
         }
     }
 }

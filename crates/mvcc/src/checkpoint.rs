@@ -27,16 +27,20 @@ pub(crate) use base::read_base;
 pub(crate) use chain::{Chain, Link};
 
 use crate::backend::SideFiles;
-use crate::index::{KeyRecord, RowFacts, common};
+use crate::index::{KeyRecord, RecordSpan, RowFacts, common};
 use crate::row::{put_varint, read_bytes, read_varint};
 
 const MAGIC: &[u8; 8] = b"ferrodIX";
 const VERSION: u64 = 1;
 /// A block ends after the key with which it reaches this size.
 const BLOCK_BYTES: usize = 256 << 10;
+/// A record rarely has more bytes.
+const RECORD_BYTES: usize = 20;
+/// The records of a key are read in parts of this length.
+const PART_RECORDS: usize = 4096;
 
 /// Takes a key, its records in a checkpoint, and the facts of the last one.
-pub(crate) type KeyVisitor<'v> = dyn FnMut(&[u8], &[KeyRecord], RowFacts) -> io::Result<()> + 'v;
+pub(crate) type KeyVisitor<'v> = dyn FnMut(&[u8], RecordSpan<'_>, RowFacts) -> io::Result<()> + 'v;
 
 /// Writes the checkpoint `link`, whose keys `walk` visits in order.
 pub(crate) fn write(
@@ -53,7 +57,7 @@ pub(crate) fn write(
         }
         write_block(file, &mut block, &mut checksum)?;
         let (mut last_key, mut last_lease) = (Vec::new(), 0);
-        walk(&mut |key, records, facts| {
+        walk(&mut |key, span, facts| {
             if block.len() >= BLOCK_BYTES {
                 write_block(file, &mut block, &mut checksum)?;
             }
@@ -61,8 +65,11 @@ pub(crate) fn write(
             put_varint(&mut block, shared as u64);
             put_varint(&mut block, (key.len() - shared) as u64);
             block.extend_from_slice(&key[shared..]);
-            put_varint(&mut block, records.len() as u64);
-            records.iter().for_each(|record| record.encode(&mut block));
+            let count = span.records().count();
+            put_varint(&mut block, count as u64);
+            // To grow step by step would take twice the memory for a long history.
+            block.reserve(count * RECORD_BYTES);
+            span.records().for_each(|record| record.encode(&mut block));
             put_varint(&mut block, facts.checksum.into());
             put_varint(&mut block, (facts.lease ^ last_lease).cast_unsigned());
             key.clone_into(&mut last_key);
@@ -86,7 +93,8 @@ fn write_block(file: &mut dyn Write, block: &mut Vec<u8>, checksum: &mut u32) ->
     Ok(())
 }
 
-/// Visits the keys of a checkpoint in order, with their records.
+/// Visits the keys of a checkpoint in order, with their records. A key with many is visited
+/// several times, and only the last visit has its facts.
 ///
 /// # Errors
 /// If it is damaged. Some keys may have been visited by then.
@@ -97,7 +105,9 @@ pub(crate) fn read(
 ) -> io::Result<()> {
     let (mut blocks, mut entry) = (Blocks::open(files, link)?, Entry::default());
     while let Some(block) = blocks.next()? {
-        entry.read_keys(&block, link, &mut visit)?;
+        entry.read_keys(&block, link, |part| {
+            visit(&part.key, &part.records, part.facts)
+        })?;
     }
     Ok(())
 }
@@ -168,11 +178,14 @@ fn read_block(
         .ok_or("does not match its checksum")
 }
 
-/// The key that was read last.
+/// The key that was read last, with a part of its records.
 #[derive(Debug, Clone, Default)]
 struct Entry {
     key: Vec<u8>,
     records: Vec<KeyRecord>,
+    /// Whether the key has earlier records.
+    continues: bool,
+    /// Until the last part, those of the key before.
     facts: RowFacts,
 }
 
@@ -182,18 +195,22 @@ impl Entry {
         &mut self,
         mut block: &[u8],
         link: Link,
-        mut visit: impl FnMut(&[u8], &[KeyRecord], RowFacts),
+        mut visit: impl FnMut(&Entry),
     ) -> io::Result<()> {
         while !block.is_empty() {
-            self.advance(&mut block, link)
+            self.advance(&mut block, link, &mut visit)
                 .ok_or_else(|| damaged(link, "has a wrong key"))?;
-            visit(&self.key, &self.records, self.facts);
         }
         Ok(())
     }
 
-    /// Reads the next key. Returns `None` if it is malformed or out of order.
-    fn advance(&mut self, rest: &mut &[u8], link: Link) -> Option<()> {
+    /// Visits the next key. Returns `None` if it is malformed or out of order.
+    fn advance(
+        &mut self,
+        rest: &mut &[u8],
+        link: Link,
+        visit: &mut impl FnMut(&Entry),
+    ) -> Option<()> {
         let shared = usize::try_from(read_varint(rest)?).ok()?;
         let own = read_bytes(rest)?;
         let is_first = self.records.is_empty();
@@ -201,6 +218,7 @@ impl Entry {
         self.key.truncate(shared);
         self.key.extend_from_slice(own);
         self.records.clear();
+        self.continues = false;
         for _ in 0..read_varint(rest)? {
             let record = KeyRecord::decode(rest)?;
             let follows = self
@@ -208,12 +226,17 @@ impl Entry {
                 .last()
                 .is_none_or(|last| last.revision() < record.revision());
             (follows && record.main > link.after && record.main <= link.last).then_some(())?;
+            if self.records.len() == PART_RECORDS {
+                visit(self);
+                self.records.clear();
+                self.continues = true;
+            }
             self.records.push(record);
         }
         self.facts = RowFacts {
             checksum: read_varint(rest)?.try_into().ok()?,
             lease: read_varint(rest)?.cast_signed() ^ self.facts.lease,
         };
-        (!self.records.is_empty()).then_some(())
+        (!self.records.is_empty()).then(|| visit(self))
     }
 }

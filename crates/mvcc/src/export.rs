@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 
 use crate::backend::{Bucket, ReadTxn};
-use crate::key_space::DELETES_PENDING_MAX;
+use crate::memory_shares::SHARES;
 use crate::meta::Marks;
 use crate::pause::PauseId;
 use crate::stored_row::{self, Codec, Damage, StoredRow, compress, recompress};
@@ -71,7 +71,9 @@ impl Views {
             // A compaction pauses at this limit by itself, so no higher one would be reached.
             shared.pauses.begin(match held_rows_max {
                 usize::MAX => usize::MAX,
-                rows => DELETES_PENDING_MAX.min(shared.deletes_pending().saturating_add(rows)),
+                rows => SHARES
+                    .deletes_pending_max
+                    .min(shared.deletes_pending().saturating_add(rows)),
             })
         };
         let mut export = Export {

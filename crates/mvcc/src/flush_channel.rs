@@ -62,10 +62,6 @@ pub(crate) enum ToFlusher {
     Installed { revision: i64, view_number: u64 },
 }
 
-/// Number of superseded rows that are collected before they are sorted and deleted, unless the
-/// compaction ends before.
-pub(crate) const DELETES_RUN: usize = 1 << 20;
-
 /// From the flusher to the owner: the view with this number is durable.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Flushed {

@@ -29,6 +29,7 @@ use std::sync::Arc;
 use branch::{Branch, Child};
 pub(crate) use build::{ALONE_MAX, IndexBuilder, join};
 use leaf::Leaf;
+pub(crate) use leaf::RecordSpan;
 pub(crate) use packed_keys::common;
 pub(crate) use record::{KeyRecord, RowFacts};
 pub(crate) use run::Run;
@@ -92,6 +93,10 @@ pub(crate) struct SubtreeTotals {
     pub(crate) live_bytes: u64,
     /// Length of all rows.
     pub(crate) bytes: u64,
+    /// Length of the keys that exist.
+    pub(crate) key_bytes: u64,
+    /// See [`View::key_memory`](crate::View::key_memory).
+    pub(crate) memory: u64,
     /// A sum over the checksums of the newest rows of the keys that exist. Members compare it, so
     /// it must never be computed in another way.
     pub(crate) digest: u64,
@@ -104,6 +109,8 @@ impl SubtreeTotals {
             stale: self.stale + other.stale,
             live_bytes: self.live_bytes + other.live_bytes,
             bytes: self.bytes + other.bytes,
+            key_bytes: self.key_bytes + other.key_bytes,
+            memory: self.memory + other.memory,
             digest: self.digest.wrapping_add(other.digest),
         }
     }
@@ -114,6 +121,8 @@ impl SubtreeTotals {
             stale: self.stale - before.stale,
             live_bytes: self.live_bytes - before.live_bytes,
             bytes: self.bytes - before.bytes,
+            key_bytes: self.key_bytes - before.key_bytes,
+            memory: self.memory - before.memory,
             digest: self.digest.wrapping_sub(before.digest),
         };
         *self = others.plus(after);

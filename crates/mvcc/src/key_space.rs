@@ -14,10 +14,11 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 
 use crate::backend::{Backend, ReadTxn};
-use crate::flush_channel::{DELETES_RUN, FlushChannel, Flushed, ToFlusher};
+use crate::flush_channel::{FlushChannel, Flushed, ToFlusher};
 use crate::flusher::Flusher;
 use crate::hash_kv::Span;
 use crate::index::Index;
+use crate::memory_shares::SHARES;
 use crate::meta::{Marks, SCHEDULED_COMPACTION, compaction_row};
 use crate::overlay::OverlayQueue;
 use crate::pause::Pauses;
@@ -26,7 +27,6 @@ use crate::view::SharedState;
 use crate::view::hashes::CompactionHashes;
 use crate::{Bucket, EntryId, Error, View, Views};
 use compactor::Compactor;
-pub(crate) use compactor::DELETES_PENDING_MAX;
 pub use load::Attachment;
 use load::Loaded;
 use small_rows::SmallRows;
@@ -124,7 +124,10 @@ impl KeySpace {
         let has_resumed = matches!(resumed, Ok(Some(_)));
         let (Loaded { index, newest }, checkpoint_damage) = match resumed {
             Ok(Some(loaded)) => (loaded, None),
-            other => (load::load(&*read_txn, Some(&more))?, other.err()),
+            other => {
+                let room = load::room_beside(&Index::default());
+                (load::load(&*read_txn, Some(&more), room)?, other.err())
+            }
         };
         drop(read_txn);
 
@@ -448,7 +451,7 @@ impl KeySpace {
             return;
         };
         let last = matches!(dropped, ToFlusher::Dropped { last: true, .. });
-        let many = pending.load(Ordering::Relaxed) >= DELETES_RUN;
+        let many = pending.load(Ordering::Relaxed) >= SHARES.deletes_run;
         self.send(dropped);
         if last || many {
             self.signal(FlushSignal::DeletesReady);

@@ -55,6 +55,7 @@ mod key_space;
 mod lent_names;
 #[doc(hidden)]
 pub mod long_names;
+mod memory_shares;
 mod meta;
 mod options;
 mod overlay;

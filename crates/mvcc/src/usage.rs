@@ -1,8 +1,6 @@
 //! How much of the store the keys of a prefix take.
 
-use std::ops::ControlFlow;
-
-use crate::index::{Direction, SubtreeTotals};
+use crate::index::SubtreeTotals;
 use crate::{KeyRange, View};
 
 /// The keys of a range, and the uncompressed bytes of their rows.
@@ -38,17 +36,24 @@ impl View {
         Usage::of(self.index.totals_of(range))
     }
 
-    /// Visits the lengths of the existing keys of a range, from the index, until `visit` breaks.
+    /// Returns the total length of the existing keys of a range. O(log n).
     #[doc(hidden)]
-    pub fn key_lengths(
-        &self,
-        range: KeyRange<'_>,
-        visit: &mut dyn FnMut(usize) -> ControlFlow<()>,
-    ) {
-        self.index
-            .walk(range, self.revision, Direction::Up, |key, _| {
-                visit(key.len())
-            });
+    pub fn key_bytes(&self, range: KeyRange<'_>) -> u64 {
+        self.index.totals_of(range).key_bytes
+    }
+
+    /// Estimates the memory that the keys of a range take in the index and in their leases, with
+    /// their history. Keys count with their whole length, so that the result does not depend on the
+    /// shape of the index: it is the same on all members, and after a restart. O(log n).
+    #[doc(hidden)]
+    pub fn key_memory(&self, range: KeyRange<'_>) -> u64 {
+        self.index.totals_of(range).memory
+    }
+
+    /// The same for all keys. O(1).
+    #[doc(hidden)]
+    pub fn total_key_memory(&self) -> u64 {
+        self.index.totals().memory
     }
 
     /// Returns the usage of the keys that begin with `prefix`.

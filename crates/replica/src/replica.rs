@@ -200,6 +200,8 @@ const CHANGES_PER_TRIM: usize = 64;
 const STEP_BYTES_MAX: usize = 16 << 20;
 /// It also ends after this time, so that no response waits for many slow entries behind it.
 const STEP_TIME: Duration = Duration::from_millis(10);
+/// What a row counts besides its bytes. Its change and its event are much larger than a tombstone.
+const ROW_OVERHEAD_BYTES: usize = 256;
 
 /// Why an entry could not be applied.
 #[derive(Debug, thiserror::Error)]
@@ -447,7 +449,9 @@ impl Replica {
         fail::fail_point!("afterApplyOneEntryNormal");
         batch.answers.push((id, answer));
         let rows = applied.changes.iter().flat_map(|changes| &changes.list);
-        batch.written_bytes += rows.map(|change| change.row.len()).sum::<usize>();
+        batch.written_bytes += rows
+            .map(|change| change.row.len() + ROW_OVERHEAD_BYTES)
+            .sum::<usize>();
         batch.changes.extend(applied.changes);
         Ok(now)
     }

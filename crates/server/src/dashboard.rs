@@ -4,6 +4,7 @@
 //! with `/metrics`, which has the same numbers, no login is needed.
 
 mod backup;
+mod quotas;
 mod report;
 
 use std::collections::BTreeMap;
@@ -27,6 +28,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use ferrod_engine::Engine;
+pub(crate) use quotas::memory_limits_in;
 use report::MemberReport;
 
 /// The path of the reports. Everything else below `/dashboard` is a file of the page.
@@ -116,6 +118,16 @@ pub(crate) fn answer_report_request(
     })
 }
 
+/// Asks another member for its report, with the latencies of the slots after this one.
+pub(crate) async fn request_report(client: &dyn Peers, id: MemberId, after: u64) -> Option<Value> {
+    let request = peer_request::Content::Report(ReportRequest { after });
+    let response = client.call(id, request).await.ok()?;
+    let Some(peer_response::Content::Report(report)) = response.content else {
+        return None;
+    };
+    serde_json::from_slice(&report.json).ok()
+}
+
 impl MemberReports {
     /// The reports of all members, with the latencies of the slots after this one.
     async fn collect(&self, engine: &Engine, after: u64) -> Bytes {
@@ -167,13 +179,7 @@ impl MemberReports {
     async fn request(&self, engine: &Engine, id: MemberId, after: u64) -> Option<Value> {
         // A member that is not connected would only cost the timeout.
         engine.peers.active_since(id)?;
-        let client = self.client(engine, id);
-        let request = peer_request::Content::Report(ReportRequest { after });
-        let response = client.call(id, request).await.ok()?;
-        let Some(peer_response::Content::Report(report)) = response.content else {
-            return None;
-        };
-        serde_json::from_slice(&report.json).ok()
+        request_report(&*self.client(engine, id), id, after).await
     }
 
     fn client(&self, engine: &Engine, id: MemberId) -> Arc<dyn Peers> {

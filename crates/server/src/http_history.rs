@@ -1,22 +1,25 @@
 //! The history of keys that are written through `/v2` and `/kv`, whose clients cannot compact.
 //!
-//! When their writes bring the store near its quota, the member that receives them compacts for
+//! When their writes bring the store near a quota, the member that receives them compacts for
 //! them (`member/upkeep/http_compaction.rs`). A compaction is for all keys. So it ends before the
 //! first revision that supersedes a version of any other key. Rows do not say how they were
 //! written, so members keep the names of these keys.
 
 mod names;
+mod need;
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use ferrod_proto::etcdserverpb::request_op::Request;
-use ferrod_proto::etcdserverpb::{AlarmType, DeleteRangeRequest, RequestOp, TxnRequest};
+use ferrod_proto::etcdserverpb::{DeleteRangeRequest, RequestOp, TxnRequest};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use ferrod_engine::internal::Quota;
 use ferrod_engine::{Engine, WrittenKeys};
 pub(crate) use names::HttpNames;
+pub(crate) use need::{Fill, Need};
 
 /// What the writers share with the task that compacts.
 #[derive(Default)]
@@ -24,30 +27,9 @@ pub(crate) struct HttpHistory {
     pub(crate) names: Mutex<HttpNames>,
     /// Asks the task for a round, in which it looks whether a compaction is due.
     pub(crate) wanted: Notify,
-    /// The largest cost of a write that has asked since the last round.
-    pub(crate) needed_bytes: AtomicU64,
+    /// For each quota, the tightest need of the writes that have asked since the last round.
+    pub(crate) needs: Mutex<BTreeMap<Option<Quota>, Need>>,
     pub(crate) round_ended: Notify,
-}
-
-/// How much of the quota is in use.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Fill {
-    /// Less than three quarters.
-    Low,
-    /// It is time to compact.
-    High,
-    /// Seven eighths or more. Writers wait for the compaction.
-    Urgent,
-}
-
-impl Fill {
-    pub(crate) fn of(used_bytes: u64, quota_bytes: u64) -> Fill {
-        match used_bytes {
-            used if used >= quota_bytes / 8 * 7 => Fill::Urgent,
-            used if used >= quota_bytes / 4 * 3 => Fill::High,
-            _ => Fill::Low,
-        }
-    }
 }
 
 /// A transaction that changes nothing and needs no space, but the right to write this key.
@@ -76,29 +58,28 @@ impl HttpHistory {
         }
     }
 
-    /// How full the store is with a write of this cost. Without a cost or a quota, there is room.
-    pub(crate) fn fill(engine: &Engine, cost: u64) -> Fill {
-        let Some(quota) = engine.limits.quota_bytes.filter(|_| cost > 0) else {
-            return Fill::Low;
-        };
-        if engine.cluster.is_raised(AlarmType::Nospace) {
-            return Fill::Urgent;
+    fn note_need(&self, need: &Need) {
+        let room = |need: &Need| need.limit_bytes.saturating_sub(need.bytes);
+        let mut needs = self.needs.lock();
+        if needs
+            .get(&need.quota)
+            .is_none_or(|known| room(need) < room(known))
+        {
+            needs.insert(need.quota.clone(), need.clone());
         }
-        let used = engine.backend_sizes().map_or(0, |sizes| sizes.used_bytes);
-        Fill::of(used + cost, quota)
     }
 
-    /// Asks for a compaction if a write of this cost brings the store near its quota, and waits for
+    /// Asks for a compaction if a write brings the store near a quota, and waits for
     /// it if there is little room left. The write is refused later if there is none.
-    pub(crate) async fn make_room(&self, engine: &Engine, cost: u64) {
+    pub(crate) async fn make_room(&self, engine: &Engine, need: &Need) {
         // The first round that ends may have begun before this write.
         for _ in 0..2 {
-            let fill = HttpHistory::fill(engine, cost);
+            let fill = need.urgency(engine);
             if fill == Fill::Low {
                 return;
             }
             let ended = self.round_ended.notified();
-            self.needed_bytes.fetch_max(cost, Ordering::Relaxed);
+            self.note_need(need);
             self.wanted.notify_one();
             let patience = engine.limits.request_timeout;
             if fill == Fill::High || tokio::time::timeout(patience, ended).await.is_err() {

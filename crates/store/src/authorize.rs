@@ -19,11 +19,8 @@ use ferrod_proto::etcdserverpb::{
 };
 
 /// Checks a request in the log.
-pub(crate) fn entry(
-    requester: &Requester<'_>,
-    leases: &Leases,
-    request: &Request,
-) -> Result<(), Error> {
+#[doc(hidden)]
+pub fn entry(requester: &Requester<'_>, leases: &Leases, request: &Request) -> Result<(), Error> {
     match request {
         Request::Range(r) => range(requester, r),
         Request::Put(r) => put(requester, leases, r),

@@ -265,7 +265,7 @@ impl Engine {
     /// `request is too large`, or that the entry would do harm.
     fn to_entry(&self, id: u64, by: &AuthInfo, request: Request) -> Result<Bytes, RequestError> {
         hazards::check_request(&request, || self.has_only_ferrods())?;
-        self.check_tombstones(&request)?;
+        self.check_quotas(by, &request)?;
         let header = RequestHeader {
             id,
             username: by.username.clone(),

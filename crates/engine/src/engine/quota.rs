@@ -1,5 +1,6 @@
 //! Quota of the store, and full disks.
 
+mod admission;
 mod tombstones;
 
 use ferrod_mvcc::backend::Sizes;

@@ -48,7 +48,7 @@ pub(crate) fn read_base(files: &dyn SideFiles, link: Link, bytes: u64) -> io::Re
         let (mut turns, mut entry, mut number) = (senders.iter().cycle(), Entry::default(), 0);
         while let Some(block) = blocks.next()? {
             let before = entry.clone();
-            entry.read_keys(&block, link, |_, of_key, _| records += of_key.len() as u64)?;
+            entry.read_keys(&block, link, |part| records += part.records.len() as u64)?;
             let job = Job(number, before, block);
             number += 1;
             match turns.next() {
@@ -71,12 +71,16 @@ pub(crate) fn read_base(files: &dyn SideFiles, link: Link, bytes: u64) -> io::Re
 
 fn build(Job(number, mut entry, block): Job, link: Link) -> (usize, IndexBuilder) {
     let mut builder = IndexBuilder::default();
-    let read = entry.read_keys(&block, link, |key, records, facts| {
-        builder.begin(key);
-        records
-            .iter()
-            .for_each(|record| builder.add(*record, facts));
+    let read = entry.read_keys(&block, link, |part| {
+        if !part.continues {
+            builder.begin(&part.key);
+        }
+        for record in &part.records {
+            builder.add(*record, part.facts);
+        }
     });
     read.expect("the block has been read once");
+    // Its buffers would stay until all blocks are read.
+    builder.finish();
     (number, builder)
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use crate::backend::Bucket;
 use crate::checkpoint::{KeyVisitor, Link};
-use crate::index::{KeyRecord, RowFacts};
+use crate::index::{KeyRecord, RecordSpan, RowFacts};
 use crate::row::KeyValue;
 use crate::stored_row::StoredRow;
 use crate::view::{SharedState, View};
@@ -31,12 +31,13 @@ pub(super) fn walk(
     compacted_max: i64,
     visit: &mut KeyVisitor<'_>,
 ) -> io::Result<()> {
-    let mut visit_within = |key: &[u8], all: &[KeyRecord], facts| {
-        let records = &all[..all.partition_point(|record| record.main <= link.last)];
-        match records.last() {
+    let mut visit_within = |key: &[u8], all: RecordSpan<'_>, facts| {
+        let Some(within) = all.cut_after(link.last) else {
+            return visit(key, all, facts);
+        };
+        match within.records().last() {
             None => Ok(()),
-            Some(_) if records.len() == all.len() => visit(key, records, facts),
-            Some(last) => visit(key, records, superseded_facts(shared, key, last)?),
+            Some(last) => visit(key, within, superseded_facts(shared, key, &last)?),
         }
     };
     let mut next = Some(Vec::new());
@@ -118,16 +119,16 @@ mod tests {
         let (after, last, compacted) = (0, view.revision, view.compacted);
         let (mut expected, mut visited) = (Keys::new(), Keys::new());
         view.index.changed(0, b"", usize::MAX, |key, of, facts| {
-            expected.push((key.to_vec(), of.to_vec(), facts));
+            expected.push((key.to_vec(), of.records().collect(), facts));
             io::Result::Ok(())
         })?;
         let (first, mut is_held) = (Arc::downgrade(&view), true);
-        let mut visit = |key: &[u8], records: &[KeyRecord], facts| {
+        let mut visit = |key: &[u8], span: RecordSpan<'_>, facts| {
             if visited.is_empty() {
                 meanwhile(&mut space, &mut flusher);
             }
             is_held = Weak::strong_count(&first) > 0;
-            visited.push((key.to_vec(), records.to_vec(), facts));
+            visited.push((key.to_vec(), span.records().collect(), facts));
             Ok(())
         };
         let link = Link { after, last };

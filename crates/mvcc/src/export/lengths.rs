@@ -60,19 +60,17 @@ impl Export {
     fn batch_after(&self, last: Option<RecordKey>, batch_rows: usize) -> LowestRecords {
         let after = last.map_or(0, |key| key.revision.main - 1);
         let is_wanted =
-            |record: &&KeyRecord| record.main <= self.head.revision && Some(record.key()) > last;
+            |record: &KeyRecord| record.main <= self.head.revision && Some(record.key()) > last;
         let mut batch = LowestRecords::new(batch_rows);
         let mut next = Some(Vec::new());
         while let Some(from) = next {
             let view = self.shared.current.load_full();
-            let Ok(rest) = view
-                .index
-                .changed(after, &from, STEP_ROWS, |_, records, _| {
-                    for record in records.iter().filter(is_wanted) {
-                        batch.offer(record);
-                    }
-                    Ok::<_, Infallible>(())
-                });
+            let Ok(rest) = view.index.changed(after, &from, STEP_ROWS, |_, span, _| {
+                for record in span.records().filter(is_wanted) {
+                    batch.offer(&record);
+                }
+                Ok::<_, Infallible>(())
+            });
             next = rest;
         }
         batch

@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 
 use crate::RecordKey;
-use crate::flush_channel::DELETES_RUN;
+use crate::memory_shares::SHARES;
 
 /// Superseded rows that were dropped from the index and are still in the backend.
 #[derive(Debug, Default)]
@@ -40,7 +40,7 @@ pub(super) struct Step {
 impl Deletes {
     pub(super) fn add(&mut self, compacted: i64, keys: Vec<RecordKey>, last: bool) {
         self.collecting.extend(keys);
-        if last || self.collecting.len() >= DELETES_RUN {
+        if last || self.collecting.len() >= SHARES.deletes_run {
             let mut keys = std::mem::take(&mut self.collecting);
             keys.sort_unstable();
             self.runs.push_back(Run {

@@ -43,7 +43,7 @@ impl Index {
     }
 
     /// Merges the keys below and above `middle` in two threads.
-    fn merge_halves(&self, runs: &[Run], middle: &[u8]) -> Vec<BuiltNode> {
+    fn merge_halves(&self, runs: &[Run], middle: &[u8]) -> Vec<Child> {
         std::thread::scope(|scope| {
             let upper = || self.merge(runs, middle, None);
             let other = std::thread::Builder::new().spawn_scoped(scope, upper);
@@ -56,7 +56,7 @@ impl Index {
     }
 
     /// Returns the leaves for the keys in `[low, high)`.
-    fn merge(&self, runs: &[Run], low: &[u8], high: Option<&[u8]>) -> Vec<BuiltNode> {
+    fn merge(&self, runs: &[Run], low: &[u8], high: Option<&[u8]>) -> Vec<Child> {
         let mut leaves = IndexBuilder::default();
         let mut old = OldKeys::new(self, low);
         let mut news: Vec<Cursor<'_>> = runs.iter().map(|run| run.cursor(low)).collect();
@@ -156,17 +156,10 @@ impl<'i> OldKeys<'i> {
     }
 }
 
-/// A finished node, with the lowest and the highest key of its subtree.
-struct BuiltNode {
-    child: Child,
-    low: Vec<u8>,
-    high: Vec<u8>,
-}
-
 /// Builds an index from keys that are added in order.
 #[derive(Default)]
 pub(crate) struct IndexBuilder {
-    finished: Vec<BuiltNode>,
+    finished: Vec<Child>,
     /// The current leaf, without its keys. These are in one buffer, with the places at which they
     /// end.
     leaf: Leaf,
@@ -204,26 +197,27 @@ impl IndexBuilder {
         };
         let mut leaf = std::mem::take(&mut self.leaf);
         leaf.finish(PackedKeys::of((0..self.ends.len()).map(key)));
-        let grown = BuiltNode {
-            low: key(0).to_vec(),
-            high: key(self.ends.len() - 1).to_vec(),
-            child: Child::of(Node::Leaf(Arc::new(leaf))),
-        };
-        self.finished.push(grown);
+        self.finished.push(Child::of(Node::Leaf(Arc::new(leaf))));
         self.keys.clear();
         self.ends.clear();
     }
 
-    fn into_leaves(mut self) -> Vec<BuiltNode> {
+    /// Closes the last leaf, and frees the buffer of its keys.
+    pub(crate) fn finish(&mut self) {
         if !self.ends.is_empty() {
             self.close();
         }
+        self.keys = Vec::new();
+    }
+
+    fn into_leaves(mut self) -> Vec<Child> {
+        self.finish();
         self.finished
     }
 }
 
 /// Builds the branches above these nodes, and returns the root.
-fn grow(mut nodes: Vec<BuiltNode>) -> Node {
+fn grow(mut nodes: Vec<Child>) -> Node {
     while nodes.len() > 1 {
         // Branches have about the same size, so none has a single child.
         let branches = nodes.len().div_ceil(CHILDREN);
@@ -238,34 +232,34 @@ fn grow(mut nodes: Vec<BuiltNode>) -> Node {
             .collect();
     }
     match nodes.pop() {
-        Some(root) => root.child.node,
+        Some(root) => root.node,
         None => Node::Leaf(Arc::default()),
     }
 }
 
 /// Builds the branch above these nodes, of which there must be at least one.
-fn branch(below: Vec<BuiltNode>) -> BuiltNode {
-    let separators: Vec<Vec<u8>> = below
+fn branch(children: Vec<Child>) -> Child {
+    let separators: Vec<Vec<u8>> = children
         .windows(2)
-        .map(|pair| separator(pair[0].high[..].into(), pair[1].low[..].into()))
+        .map(|pair| separator(highest_key(&pair[0].node), lowest_key(&pair[1].node)))
         .collect();
-    let keys = separators.iter().map(Vec::as_slice);
-    let (mut low, mut high) = (Vec::new(), Vec::new());
-    let mut children = Vec::with_capacity(below.len());
-    for (i, node) in below.into_iter().enumerate() {
-        if i == 0 {
-            low = node.low;
-        }
-        high = node.high;
-        children.push(node.child);
-    }
     let branch = Branch {
-        separators: PackedKeys::of(keys),
+        separators: PackedKeys::of(separators.iter().map(Vec::as_slice)),
         children,
     };
-    BuiltNode {
-        child: Child::of(Node::Branch(Arc::new(branch))),
-        low,
-        high,
+    Child::of(Node::Branch(Arc::new(branch)))
+}
+
+fn lowest_key(node: &Node) -> SplitKey<'_> {
+    match node {
+        Node::Leaf(leaf) => leaf.keys.get(0),
+        Node::Branch(branch) => lowest_key(&branch.children[0].node),
+    }
+}
+
+fn highest_key(node: &Node) -> SplitKey<'_> {
+    match node {
+        Node::Leaf(leaf) => leaf.keys.get(leaf.len() - 1),
+        Node::Branch(branch) => highest_key(&branch.children[branch.children.len() - 1].node),
     }
 }

@@ -13,16 +13,19 @@ use super::record::KeyRecord;
 /// Records of one key, oldest first.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct KeyHistory {
-    /// Records that are older than those in `tail`. Each chunk is longer than the next one.
+    /// Records that are older than those in `tail`. None is empty.
     chunks: Vec<Chunk>,
     /// The newest records, at most [`TAIL_MAX`].
     tail: Vec<KeyRecord>,
     /// Length of the rows of all records.
     bytes: u64,
+    len: usize,
 }
 
 /// Length at which the tail becomes a chunk.
 const TAIL_MAX: usize = 16;
+/// Chunks of this length are not merged any further, which takes three times their memory.
+const CHUNK_MAX: usize = 1 << 16;
 
 #[derive(Debug, Clone)]
 struct Chunk {
@@ -45,6 +48,7 @@ impl KeyHistory {
         }
         super::reserve(&mut self.tail, 1, 2);
         self.tail.push(record);
+        self.len += 1;
         self.bytes += u64::from(record.bytes);
     }
 
@@ -56,7 +60,7 @@ impl KeyHistory {
         let records = Arc::from(std::mem::take(&mut self.tail));
         self.chunks.push(Chunk { records, start: 0 });
         while let [.., older, newer] = self.chunks.as_slice() {
-            if older.live().len() > newer.live().len() {
+            if older.live().len() > newer.live().len() || newer.live().len() >= CHUNK_MAX {
                 break;
             }
             let records = [older.live(), newer.live()].concat().into();
@@ -114,17 +118,14 @@ impl KeyHistory {
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.chunks
-            .iter()
-            .map(|chunk| chunk.live().len())
-            .sum::<usize>()
-            + self.tail.len()
+        self.len
     }
 
     /// Drops the `count` oldest records.
     pub(crate) fn forget(&mut self, mut count: usize) {
         let dropped = self.iter().take(count).map(|old| u64::from(old.bytes));
         self.bytes -= dropped.sum::<u64>();
+        self.len -= count;
         let whole = self.chunks.iter().take_while(|chunk| {
             let fits = chunk.live().len() <= count;
             count -= if fits { chunk.live().len() } else { 0 };
@@ -208,6 +209,14 @@ mod tests {
         }
         assert!(history.iter().eq(&list));
         assert!(history.chunks.len() < 10);
+    }
+
+    #[test]
+    fn a_long_history_is_never_copied_whole() {
+        let mut history = KeyHistory::default();
+        (0..=2 * CHUNK_MAX as i64).for_each(|main| history.push(record(main)));
+        assert_eq!(history.chunks.len(), 2);
+        assert_eq!(history.at(100_000), Some(&record(100_000)));
     }
 
     #[test]

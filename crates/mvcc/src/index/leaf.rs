@@ -16,6 +16,18 @@ pub(crate) const LEAF_KEYS_MAX: usize = 64;
 /// copies of the node expensive.
 pub(crate) const NODE_BYTES_MAX: usize = 32 << 10;
 
+/// Memory of a key besides its bytes: its entry, and its share of the leaf and the branches.
+const KEY_BYTES: u64 = 56;
+/// Memory of each record before the newest.
+const RECORD_BYTES: u64 = size_of::<KeyRecord>() as u64;
+/// Memory of a [`KeyHistory`] without records.
+const HISTORY_BYTES: u64 = 120;
+/// So many records of each key of a leaf need no history, but the place of their key instead.
+const OLDER_PER_KEY: u64 = 2;
+const PLACE_BYTES: u64 = 8;
+/// Memory of a key in its lease, besides a second copy of its bytes.
+const ATTACHMENT_BYTES: u64 = 16;
+
 /// Keys in order, each with its records: the oldest ones in a history, then those in `older`, then
 /// the newest one.
 #[derive(Debug, Default)]
@@ -42,6 +54,29 @@ impl KeyEntry {
     fn digest(&self) -> u64 {
         let product = (u64::from(self.checksum) + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         (product ^ product >> 32).wrapping_mul(0xd6e8_feb8_6659_fd93)
+    }
+}
+
+/// The records of one key within some main revisions. They may be most of the index, so they are
+/// not copied.
+#[derive(Clone, Copy)]
+pub(crate) struct RecordSpan<'l> {
+    leaf: &'l Leaf,
+    place: usize,
+    after: i64,
+    last: i64,
+}
+
+impl RecordSpan<'_> {
+    /// Leaves out the records above a main revision. Returns `None` if there are none.
+    pub(crate) fn cut_after(self, last: i64) -> Option<Self> {
+        (self.leaf.newest(self.place).main > last).then_some(Self { last, ..self })
+    }
+
+    /// Returns the records, oldest first.
+    pub(crate) fn records(self) -> impl Iterator<Item = KeyRecord> {
+        let all = self.leaf.records(self.place);
+        all.filter(move |record| self.after < record.main && record.main <= self.last)
     }
 }
 
@@ -75,6 +110,15 @@ impl Leaf {
             .chain([self.newest(place)])
     }
 
+    pub(crate) fn records_after(&self, place: usize, after: i64) -> RecordSpan<'_> {
+        RecordSpan {
+            leaf: self,
+            place,
+            after,
+            last: i64::MAX,
+        }
+    }
+
     /// Returns the facts of the row of a key's newest record.
     pub(crate) fn facts(&self, place: usize) -> RowFacts {
         RowFacts {
@@ -96,7 +140,10 @@ impl Leaf {
         let entry = &self.entries[place];
         let (history, older) = (self.histories.get(place), self.older.of(place));
         let live = u64::from(!self.newest(place).is_tombstone());
-        let stale = live == 0 || history.is_some() || older.len() > 0;
+        let earlier = (older.len() + history.map_or(0, |history| history.len())) as u64;
+        let stale = live == 0 || earlier > 0;
+        let key_bytes = self.keys.get(place).len() as u64;
+        let attached = u64::from(self.leases.get(place).is_some());
         let newest_bytes = u64::from(entry.newest.bytes);
         let older_bytes: u64 = older.map(|record| u64::from(record.bytes)).sum();
         SubtreeTotals {
@@ -104,6 +151,16 @@ impl Leaf {
             stale: u64::from(stale),
             live_bytes: live * newest_bytes,
             bytes: newest_bytes + older_bytes + history.map_or(0, |history| history.bytes()),
+            key_bytes: live * key_bytes,
+            memory: KEY_BYTES
+                + key_bytes
+                + earlier * RECORD_BYTES
+                + if earlier > OLDER_PER_KEY {
+                    HISTORY_BYTES
+                } else {
+                    earlier * PLACE_BYTES
+                }
+                + attached * (ATTACHMENT_BYTES + key_bytes),
             digest: live * entry.digest(),
         }
     }

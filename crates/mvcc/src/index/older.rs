@@ -64,8 +64,12 @@ impl OlderRecords {
                 .list
                 .drain(run)
                 .map(|older| older.record)
-                .chain([record]);
-            return Some(records.collect());
+                .chain([record])
+                .collect();
+            if self.list.capacity() > 2 * (self.list.len() + OLDER_PER_KEY_MAX) {
+                self.shrink();
+            }
+            return Some(records);
         }
         super::reserve(&mut self.list, 1, 4);
         let place = place as u32;

@@ -55,6 +55,10 @@ impl Run {
         self.bytes.len()
     }
 
+    pub(crate) fn memory(&self) -> usize {
+        self.bytes.len() + size_of_val(&self.places[..])
+    }
+
     /// Brings the records in the order of their keys; those of one key stay in the order in which
     /// they came.
     pub(crate) fn sort(&mut self) {

@@ -3,7 +3,7 @@
 use std::num::NonZero;
 
 use super::leaf::Leaf;
-use super::{Bounds, Index, KeyRecord, Node, RowFacts, SplitKey, SubtreeTotals, join};
+use super::{Bounds, Index, KeyRecord, Node, RecordSpan, RowFacts, SplitKey, SubtreeTotals, join};
 use crate::KeyRange;
 
 impl Index {
@@ -91,11 +91,11 @@ impl Index {
         after: i64,
         from: &[u8],
         mut keys_max: usize,
-        mut visit: impl FnMut(&[u8], &[KeyRecord], RowFacts) -> Result<(), E>,
+        mut visit: impl FnMut(&[u8], RecordSpan<'_>, RowFacts) -> Result<(), E>,
     ) -> Result<Option<Vec<u8>>, E> {
         let (low, high) = (Some(from), None);
         let mut nodes = vec![(&self.root, Bounds { low, high })];
-        let (mut records, mut buffer) = (Vec::new(), Vec::new());
+        let mut buffer = Vec::new();
         while let Some((node, bounds)) = nodes.pop() {
             match node {
                 Node::Branch(branch) => {
@@ -110,10 +110,8 @@ impl Index {
                             return Ok(Some(leaf.keys.get(place).to_vec()));
                         }
                         keys_max -= 1;
-                        records.clear();
-                        records.extend(leaf.records(place).filter(|record| record.main > after));
                         let key = leaf.keys.get(place).joined(&mut buffer);
-                        visit(key, &records, leaf.facts(place))?;
+                        visit(key, leaf.records_after(place, after), leaf.facts(place))?;
                     }
                 }
             }

@@ -249,6 +249,30 @@ fn a_key_written_once_takes_about_fifty_bytes_and_what_its_neighbours_lack() {
     );
 }
 
+#[test]
+fn the_estimate_of_memory_is_near_what_is_allocated() {
+    for (keys, len, writes) in [
+        (2000, 8, 1),
+        (300, 4000, 1),
+        (1000, 8, 2),
+        (1000, 8, 6),
+        (1, 4000, 5000),
+    ] {
+        let mut rng = SmallRng::seed_from_u64(1);
+        let key = |_| (0..len).map(|_| rng.random()).collect();
+        let all: Vec<Vec<u8>> = (0..keys).map(key).collect();
+        let mut index = Index::default();
+        for (main, key) in (1..=keys * writes).zip(all.iter().cycle()) {
+            index.write_empty(key, IndexWrite::Put(Revision { main, sub: 0 }));
+        }
+        let percent = 100 * index.memory() as u64 / index.totals().memory;
+        assert!(
+            (80..=130).contains(&percent),
+            "{percent} % for {keys} keys of {len}, {writes} times"
+        );
+    }
+}
+
 /// Writes the same records one by one, and as sorted runs that are merged in several rounds.
 #[test]
 fn a_merged_index_is_the_one_that_was_written() {

@@ -5,11 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use crate::flush_channel::ToFlusher;
 use crate::hash_kv::Span;
 use crate::index::Index;
+use crate::memory_shares::SHARES;
 use crate::meta::Marks;
-
-/// Maximum number of superseded rows that may wait to be deleted. If there are more, the walk over
-/// the index pauses.
-pub(crate) const DELETES_PENDING_MAX: usize = 2_000_000;
 
 /// The compactions whose superseded records are not all dropped from the index yet.
 ///
@@ -82,7 +79,7 @@ impl Compactor {
     pub(crate) fn has_work(&self, pending: &AtomicUsize) -> bool {
         let begun = self.running.is_some();
         let may_begin = self.scheduled.is_some() && !self.waits_for_flush();
-        (begun || may_begin) && pending.load(Ordering::Relaxed) < DELETES_PENDING_MAX
+        (begun || may_begin) && pending.load(Ordering::Relaxed) < SHARES.deletes_pending_max
     }
 
     /// Continues the walk by about `records_max` records, and returns the dropped ones.
@@ -100,7 +97,7 @@ impl Compactor {
             self.running = self.scheduled.take().map(begin);
         }
         let running = self.running.as_mut()?;
-        if pending.load(Ordering::Relaxed) >= DELETES_PENDING_MAX {
+        if pending.load(Ordering::Relaxed) >= SHARES.deletes_pending_max {
             return None;
         }
         let compacted = running.revision;

@@ -66,7 +66,7 @@ impl KeySpace {
         visit: &mut dyn FnMut(Attachment<'_>),
     ) -> Result<Incoming, Error> {
         let marks = Marks::read(read_txn)?;
-        let loaded = load::load(read_txn, None)?;
+        let loaded = load::load(read_txn, None, load::room_beside(&self.index))?;
         loaded
             .index
             .attached(|key, lease| visit(Attachment { key, lease }));

@@ -4,6 +4,9 @@
 //! runs are sorted by key and merged into the index. This goes in rounds, so that the runs that
 //! wait to be merged never take much more memory than the index itself, and the records of a later
 //! round are newer than those of an earlier one. The result does not depend on the threads.
+//!
+//! A merge makes a second index. Once the memory is too small for that, the remaining rows are added
+//! one by one, which is slower and needs none.
 
 #[cfg(test)]
 mod tests;
@@ -14,6 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::backend::{Bucket, ReadTxn};
 use crate::index::{ALONE_MAX, Index, KeyRecord, RowFacts, Run, join};
+use crate::memory_shares::SHARES;
 use crate::revision::encode_revision;
 use crate::row::KeyValue;
 use crate::stored_row::StoredRow;
@@ -44,13 +48,22 @@ const THREADS_MAX: usize = 4;
 /// Another read transaction of the same state, for another thread.
 pub(super) type Again<'b> = dyn Fn() -> Result<Box<dyn ReadTxn>, Error> + Sync + 'b;
 
-/// Reads all rows.
+/// The memory for a load beside an index that stays.
+pub(super) fn room_beside(kept: &Index) -> u64 {
+    SHARES.load_bytes.saturating_sub(kept.totals().memory)
+}
+
+/// Reads all rows. Only the index itself takes more than about `room_bytes` of memory.
 ///
 /// With `again`, other threads help if there are many rows.
 ///
 /// Rows that an unfinished compaction supersedes come in too: the compaction is resumed and finds
 /// them again.
-pub(super) fn load(read_txn: &dyn ReadTxn, again: Option<&Again<'_>>) -> Result<Loaded, Error> {
+pub(super) fn load(
+    read_txn: &dyn ReadTxn,
+    again: Option<&Again<'_>>,
+    room_bytes: u64,
+) -> Result<Loaded, Error> {
     let Some(spans) = Spans::of(read_txn)? else {
         return Ok(Loaded::default());
     };
@@ -62,9 +75,20 @@ pub(super) fn load(read_txn: &dyn ReadTxn, again: Option<&Again<'_>>) -> Result<
     let mut index = Index::default();
     while !spans.all_taken() {
         let keys = index.totals().live as usize;
-        let records_max = ROUND_RECORDS_MIN.max(keys / threads);
+        // The runs, their spare capacity and their keys in the new index take a third each.
+        let for_runs = room_bytes.saturating_sub(2 * index.totals().memory) / 3;
+        let limits = RunLimits {
+            records: ROUND_RECORDS_MIN.max(keys / threads),
+            memory: for_runs / threads.min(THREADS_MAX) as u64,
+        };
+        let (low, _) = spans.bounds(spans.next.load(Ordering::Relaxed));
         let helpers = again.map(|again| (again, threads.min(THREADS_MAX) - 1));
-        let parts = round(read_txn, helpers, &spans, records_max)?;
+        let parts = round(read_txn, helpers, &spans, limits)?;
+        if parts.iter().any(|part| part.has_overflowed) {
+            drop(parts);
+            add_rows_from(&low, read_txn, &mut index)?;
+            break;
+        }
         let runs: Vec<Run> = parts.into_iter().map(|part| part.run).collect();
         index = index.merged(&runs);
     }
@@ -72,25 +96,56 @@ pub(super) fn load(read_txn: &dyn ReadTxn, again: Option<&Again<'_>>) -> Result<
     Ok(Loaded { index, newest })
 }
 
+/// Adds the rows from this key on, one by one, and returns their number.
+pub(super) fn add_rows_from(
+    low: &[u8],
+    read_txn: &dyn ReadTxn,
+    index: &mut Index,
+) -> Result<u64, Error> {
+    let mut rows = Ok(0);
+    let mut visit = |key: &[u8], row: &[u8]| match index_entry(key, row) {
+        Ok((key, record, facts)) => {
+            index.write(key, |_| (record, facts));
+            rows.iter_mut().for_each(|rows| *rows += 1);
+            ControlFlow::Continue(())
+        }
+        Err(error) => {
+            rows = Err(error);
+            ControlFlow::Break(())
+        }
+    };
+    let scanned = read_txn.scan(Bucket::Key, low, None, &mut visit);
+    scanned.and(rows)
+}
+
+/// How much one thread reads in one round.
+#[derive(Clone, Copy)]
+struct RunLimits {
+    /// With so many, it takes no further span.
+    records: usize,
+    /// With more, it gives up.
+    memory: u64,
+}
+
 /// Reads rows in some threads, and sorts them.
 fn round(
     read_txn: &dyn ReadTxn,
     helpers: Option<(&Again<'_>, usize)>,
     spans: &Spans,
-    records_max: usize,
+    limits: RunLimits,
 ) -> Result<Vec<Part>, Error> {
     let results: Vec<_> = std::thread::scope(|scope| {
         let mut others = Vec::new();
         if let Some((again, count)) = helpers {
             let help = || match again() {
-                Ok(read_txn) => Part::read(&*read_txn, spans, records_max),
+                Ok(read_txn) => Part::read(&*read_txn, spans, limits),
                 Err(error) => Err(Failure { span: 0, error }),
             };
             let spawn = |_| std::thread::Builder::new().spawn_scoped(scope, help).ok();
             // Where no thread can be started, this one does the work.
             others.extend((0..count).filter_map(spawn));
         }
-        let own = Part::read(read_txn, spans, records_max);
+        let own = Part::read(read_txn, spans, limits);
         others.into_iter().map(join).chain([own]).collect()
     });
     let (mut parts, mut first_failure) = (Vec::new(), None);
@@ -181,6 +236,8 @@ impl Spans {
 #[derive(Default)]
 struct Part {
     run: Run,
+    /// Whether it has stopped within a span, for lack of memory.
+    has_overflowed: bool,
 }
 
 /// Why the rows could not be read, and where.
@@ -201,13 +258,17 @@ impl Failure {
 
 impl Part {
     /// Reads spans until there are none, or enough.
-    fn read(read_txn: &dyn ReadTxn, spans: &Spans, records_max: usize) -> Result<Self, Failure> {
+    fn read(read_txn: &dyn ReadTxn, spans: &Spans, limits: RunLimits) -> Result<Self, Failure> {
         let mut part = Self::default();
-        while part.run.len() < records_max && part.run.byte_len() < Run::BYTES_MAX {
+        while part.run.len() < limits.records && part.run.byte_len() < Run::BYTES_MAX {
             let Some(span) = spans.take() else { break };
-            if let Err(error) = part.read_span(read_txn, spans.bounds(span)) {
+            if let Err(error) = part.read_span(read_txn, spans.bounds(span), limits) {
                 spans.cancel();
                 return Err(Failure { span, error });
+            }
+            if part.has_overflowed {
+                spans.cancel();
+                return Ok(part);
             }
         }
         part.run.sort();
@@ -218,11 +279,13 @@ impl Part {
         &mut self,
         read_txn: &dyn ReadTxn,
         (low, high): (Vec<u8>, Option<Vec<u8>>),
+        limits: RunLimits,
     ) -> Result<(), Error> {
         let mut result = Ok(());
         read_txn.scan(Bucket::Key, &low, high.as_deref(), &mut |key, row| {
             result = self.add(key, row);
-            if result.is_ok() {
+            self.has_overflowed = self.run.memory() as u64 > limits.memory;
+            if result.is_ok() && !self.has_overflowed {
                 ControlFlow::Continue(())
             } else {
                 ControlFlow::Break(())

@@ -1,9 +1,8 @@
 //! Rebuilds the index from its checkpoints and from the rows that were written since.
 
 use std::io;
-use std::ops::ControlFlow;
 
-use super::load::{Loaded, index_entry};
+use super::load::{Loaded, add_rows_from};
 use crate::backend::{Bucket, ReadTxn, SideFiles};
 use crate::checkpoint::{self, Chain};
 use crate::index::Index;
@@ -65,7 +64,11 @@ fn resume(
             records += of_key.len() as u64;
         })?;
     }
-    records += add_rows_after(chain.revision(), read_txn, &mut index)?;
+    let low = encode_revision(Revision {
+        main: chain.revision().saturating_add(1),
+        sub: 0,
+    });
+    records += add_rows_from(&low, read_txn, &mut index).map_err(io::Error::other)?;
     records -= trim(&mut index, marks.finished);
     // An unfinished compaction has deleted some of the rows, and is resumed.
     let rows = read_txn.count(Bucket::Key).map_err(io::Error::other)?;
@@ -74,28 +77,6 @@ fn resume(
         return Err(io::Error::other(reason));
     }
     Ok(Some(Loaded { index, newest }))
-}
-
-/// Returns the number of rows.
-fn add_rows_after(main: i64, read_txn: &dyn ReadTxn, index: &mut Index) -> io::Result<u64> {
-    let low = encode_revision(Revision {
-        main: main.saturating_add(1),
-        sub: 0,
-    });
-    let mut rows = Ok(0);
-    let mut visit = |key: &[u8], row: &[u8]| match index_entry(key, row) {
-        Ok((key, record, facts)) => {
-            index.write(key, |_| (record, facts));
-            rows.iter_mut().for_each(|rows| *rows += 1);
-            ControlFlow::Continue(())
-        }
-        Err(error) => {
-            rows = Err(error);
-            ControlFlow::Break(())
-        }
-    };
-    let scanned = read_txn.scan(Bucket::Key, &low, None, &mut visit);
-    scanned.and(rows).map_err(io::Error::other)
 }
 
 /// Drops the records whose rows a finished compaction has deleted, and returns their number.

@@ -242,3 +242,20 @@ fn deltas_go_on_while_no_base_is_wanted() {
     assert!(store.checkpointer.step().unwrap());
     assert_eq!(store.files(), ["index-0-251"]);
 }
+
+#[test]
+fn a_history_that_is_read_in_parts_stays_whole() {
+    let mut store = Store::open(Memory::new());
+    for rounds in [9000, 4100] {
+        for round in 0..rounds {
+            let mut txn = store.space.write();
+            txn.put(&[1], b"value", round);
+            txn.commit();
+        }
+        store.put(0..5);
+        store.checkpointer.step().unwrap();
+        let restarted = store.restarted();
+        assert!(restarted.space.has_resumed().unwrap());
+        assert_eq!(restarted.space.index.totals(), store.space.index.totals());
+    }
+}

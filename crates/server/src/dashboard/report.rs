@@ -9,6 +9,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::backup::BackupReport;
+use super::quotas::QuotaReport;
 use ferrod_engine::Engine;
 
 /// What a member reports about itself. Members of different versions show each other, so the page
@@ -27,6 +28,7 @@ pub(super) struct MemberReport {
     db_bytes: u64,
     db_used_bytes: u64,
     quota_bytes: i64,
+    quotas: QuotaReport,
     /// Seconds since 1970, or 0.
     certificate_expires: i64,
     /// Seconds since 1970, or 0.
@@ -71,6 +73,7 @@ impl MemberReport {
             db_bytes: sizes.map_or(0, |sizes| sizes.allocated_bytes),
             db_used_bytes: sizes.map_or(0, |sizes| sizes.used_bytes),
             quota_bytes: engine.limits.quota_shown,
+            quotas: QuotaReport::of(engine),
             certificate_expires: metrics.server.tls_certificate_expiry.get(),
             last_backup: metrics.backup.last_success_timestamp_seconds.get(),
             continuous_backup: BackupReport::of(&metrics.archive),

@@ -18,7 +18,7 @@ use ferrod_proto::etcdserverpb::{
     RangeRequest, RangeResponse, TxnRequest, TxnResponse, WatchCreateRequest, WatchRequest,
     WatchResponse,
 };
-use ferrod_store::quota::{LEASE_COST_BYTES, txn_cost};
+use ferrod_store::quota::LEASE_COST_BYTES;
 use futures_util::{StreamExt, stream};
 use http::{HeaderMap, Request, Response};
 use http_body_util::Full;
@@ -26,7 +26,7 @@ use prost::Message;
 use tonic::Status;
 
 use super::{HttpState, basic_auth, body, member_routes};
-use crate::http_history::{Fill, HttpHistory, probe_of_right};
+use crate::http_history::{Fill, HttpHistory, Need, probe_of_right};
 use ferrod_engine::WrittenKeys;
 use ferrod_grpc::internal::InProcessClient;
 use ferrod_grpc::internal::reply::{self, ReplyBody};
@@ -157,7 +157,11 @@ impl V3Calls for KeyCalls {
     async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, CallError> {
         let engine = self.client.engine();
         let (history, written) = (&self.history, WrittenKeys::of(&request));
-        let fill = HttpHistory::fill(engine, txn_cost(&request));
+        let needs = Need::of_txn(engine, &request);
+        let fill = needs
+            .iter()
+            .map(|need| need.urgency(engine))
+            .fold(Fill::Low, Fill::max);
         if fill > Fill::Low
             && let Some(WrittenKeys::One(key) | WrittenKeys::Prefix(key)) = written.first()
         {
@@ -167,7 +171,9 @@ impl V3Calls for KeyCalls {
             if fill == Fill::Urgent && !self.is_auth_enabled() {
                 history.note(&written);
             }
-            history.make_room(engine, txn_cost(&request)).await;
+            for need in &needs {
+                history.make_room(engine, need).await;
+            }
         }
         let has_prefix = written
             .iter()
@@ -210,10 +216,11 @@ impl V3Calls for KeyCalls {
     async fn prepare_grant(&self, key: Bytes) {
         let engine = self.client.engine();
         // Without the right, the write is refused later.
-        if HttpHistory::fill(engine, LEASE_COST_BYTES) > Fill::Low
+        if let Some(need) = Need::of_database(engine, LEASE_COST_BYTES)
+            && need.urgency(engine) > Fill::Low
             && self.tentative().check_right(key).await.is_ok()
         {
-            self.history.make_room(engine, LEASE_COST_BYTES).await;
+            self.history.make_room(engine, &need).await;
         }
     }
 

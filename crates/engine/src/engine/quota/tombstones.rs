@@ -1,11 +1,9 @@
-//! Refuses a delete whose tombstones do not fit on the disk.
+//! Counts the tombstones of a delete, and refuses one whose tombstones do not fit on the disk.
 //!
 //! A delete writes a row for each key, and a compaction can free the old rows only once these are
 //! stored. So one that does not fit would block the way out of a full disk.
 
-use std::ops::ControlFlow;
-
-use ferrod_lease::LeaseId;
+use ferrod_lease::{Lease, LeaseId};
 use ferrod_mvcc::{KeyRange, View};
 use ferrod_proto::Code;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
@@ -18,62 +16,95 @@ use crate::engine::Engine;
 const ROW_BYTES: u64 = 40;
 /// So few keys are left to the reserve, unless the disk is full. Such a lease always ends.
 const FEW_KEYS: u64 = 1000;
+/// The length of the keys of a lease is estimated from its first ones: a sixteenth, and at least so
+/// many.
+const SAMPLE_KEYS_MIN: u64 = 16;
 /// What a step of a compaction needs at most.
 const COMPACTION_BYTES: u64 = 2 << 20;
 
 const REFUSAL: &str = "etcdserver: mvcc: database space exceeded: the disk is too full to record this delete; \
     compact, then delete fewer keys at a time and compact after each part, or free disk space";
 
-impl Engine {
-    /// Checks any request before it is proposed.
-    pub(in crate::engine) fn check_tombstones(
-        &self,
-        request: &Request,
-    ) -> Result<(), RequestError> {
-        let fits = match request {
-            Request::DeleteRange(delete) => self.ranges_fit(&[range_of(delete)])?,
-            Request::Txn(txn) => {
-                self.ranges_fit(&ranges_of(&txn.success))?
-                    && self.ranges_fit(&ranges_of(&txn.failure))?
+/// The keys that a request may delete.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Tombstones {
+    pub(super) keys: u64,
+    pub(super) key_bytes: u64,
+    is_of_lease: bool,
+}
+
+impl Tombstones {
+    fn of_ranges(view: &View, ranges: &[KeyRange<'_>]) -> Tombstones {
+        let sum = |of: fn(&View, KeyRange<'_>) -> u64| {
+            let sum: u64 = ranges.iter().map(|range| of(view, *range)).sum();
+            // Ranges may overlap.
+            if ranges.len() > 1 {
+                sum.min(of(view, KeyRange::ALL))
+            } else {
+                sum
             }
-            Request::LeaseRevoke(revoke) => self.lease_fits(LeaseId(revoke.id))?,
-            _ => true,
         };
+        Tombstones {
+            keys: sum(View::count),
+            key_bytes: sum(View::key_bytes),
+            is_of_lease: false,
+        }
+    }
+
+    fn of_lease(lease: &Lease) -> Tombstones {
+        let keys = lease.key_count() as u64;
+        let sampled = (keys / 16).clamp(SAMPLE_KEYS_MIN, FEW_KEYS);
+        let sample = lease.keys_from(&[]).take(sampled as usize);
+        let bytes: u64 = sample.map(|key| key.len() as u64).sum();
+        Tombstones {
+            keys,
+            key_bytes: bytes * keys / keys.clamp(1, sampled),
+            is_of_lease: true,
+        }
+    }
+}
+
+impl Engine {
+    pub(super) fn tombstones_of(&self, view: &View, request: &Request) -> Tombstones {
+        match request {
+            Request::DeleteRange(delete) => Tombstones::of_ranges(view, &[range_of(delete)]),
+            Request::Txn(txn) => {
+                let [success, failure] = [&txn.success, &txn.failure]
+                    .map(|ops| Tombstones::of_ranges(view, &ranges_of(ops)));
+                Tombstones {
+                    keys: success.keys.max(failure.keys),
+                    key_bytes: success.key_bytes.max(failure.key_bytes),
+                    is_of_lease: false,
+                }
+            }
+            Request::LeaseRevoke(revoke) => {
+                let leases = self.leases.read();
+                leases
+                    .get(LeaseId(revoke.id))
+                    .map(Tombstones::of_lease)
+                    .unwrap_or_default()
+            }
+            _ => Tombstones::default(),
+        }
+    }
+
+    pub(super) fn check_disk_for(
+        &self,
+        view: &View,
+        tombstones: Tombstones,
+    ) -> Result<(), RequestError> {
+        let Tombstones {
+            keys,
+            key_bytes,
+            is_of_lease,
+        } = tombstones;
+        let fits = keys == 0
+            || (keys < FEW_KEYS && (is_of_lease || !self.is_disk_full()))
+            || key_bytes + keys * ROW_BYTES <= self.room_for_tombstones(view)?;
         match fits {
             true => Ok(()),
             false => Err(RequestError::peer(Code::ResourceExhausted, REFUSAL)),
         }
-    }
-
-    fn ranges_fit(&self, ranges: &[KeyRange<'_>]) -> Result<bool, RequestError> {
-        if ranges.is_empty() {
-            return Ok(true);
-        }
-        let view = self.views.load();
-        let keys: u64 = ranges.iter().map(|range| view.count(*range)).sum();
-        if keys == 0 || (keys < FEW_KEYS && !self.is_disk_full()) {
-            return Ok(true);
-        }
-        // Ranges may overlap.
-        let all = view.usage(KeyRange::ALL);
-        let most = all.live_bytes + all.keys * ROW_BYTES;
-        let bytes: u64 = ranges
-            .iter()
-            .map(|range| tombstone_bytes(&view, *range))
-            .sum();
-        Ok(bytes.min(most) <= self.room_for_tombstones(&view)?)
-    }
-
-    fn lease_fits(&self, id: LeaseId) -> Result<bool, RequestError> {
-        let bytes = match self.leases.read().get(id) {
-            Some(lease) if lease.key_count() as u64 >= FEW_KEYS => {
-                let sample = lease.keys_from(&[]).take(FEW_KEYS as usize);
-                let bytes: u64 = sample.map(|key| key.len() as u64 + ROW_BYTES).sum();
-                bytes / FEW_KEYS * lease.key_count() as u64
-            }
-            _ => return Ok(true),
-        };
-        Ok(bytes <= self.room_for_tombstones(&self.views.load())?)
     }
 
     /// Half of the space that is left, because pages may be half empty. A compaction keeps its
@@ -90,20 +121,6 @@ impl Engine {
         };
         Ok((spare.saturating_sub(kept) / 2).saturating_sub(self.views.unflushed_bytes() as u64))
     }
-}
-
-/// An estimate from the first keys of the range, because this thread serves other clients too.
-fn tombstone_bytes(view: &View, range: KeyRange<'_>) -> u64 {
-    let (mut keys, mut bytes) = (0, 0);
-    view.key_lengths(range, &mut |len| {
-        keys += 1;
-        bytes += len as u64 + ROW_BYTES;
-        match keys < FEW_KEYS {
-            true => ControlFlow::Continue(()),
-            false => ControlFlow::Break(()),
-        }
-    });
-    bytes / keys.max(1) * view.count(range)
 }
 
 fn range_of(delete: &DeleteRangeRequest) -> KeyRange<'_> {

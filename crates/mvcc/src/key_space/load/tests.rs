@@ -95,6 +95,22 @@ fn many_threads_find_what_was_written() {
     }));
 }
 
+#[test]
+fn a_load_without_room_for_its_runs_finds_the_same() {
+    let backend = filled();
+    let (read_txn, again) = (backend.read_txn().unwrap(), || backend.read_txn());
+    let spans = Spans::of(&*read_txn).unwrap().unwrap();
+    let limits = RunLimits {
+        records: usize::MAX,
+        memory: 10_000,
+    };
+    let part = Part::read(&*read_txn, &spans, limits).ok().unwrap();
+    assert!(part.has_overflowed && part.run.memory() < 10_100);
+
+    let totals = |room| load(&*read_txn, Some(&again), room).unwrap().index.totals();
+    assert_eq!(totals(1 << 20), totals(u64::MAX));
+}
+
 /// Kubernetes and restored backups write many keys with one revision.
 #[test]
 fn rows_of_few_revisions_are_divided_among_threads() {

@@ -147,7 +147,7 @@ pub(super) fn start(
         ServingState::new(config.gates.is_enabled(Gate::StopGRPCServiceOnDefrag)),
         config.inflight_write_bytes_max,
     );
-    let ids = RequestIds::new(shared.member, millis);
+    let ids = RequestIds::new(shared.member, millis).with_quotas(settings::quotas(config));
     let fatal = shared.fatal.clone();
     let engine = shared.engine(config, node.handle(), renewals, ids, &peers, random);
     let engine = Arc::new(engine);

@@ -7,6 +7,7 @@ use ferrod_config::{Config, Gate, MemberUrl};
 use ferrod_node::{MemberId, Severity};
 use ferrod_peer::internal::ENTRY_BYTES_MAX;
 
+use ferrod_engine::internal::{MemoryLimits, Quotas};
 use ferrod_engine::{RequestLimits, flush_bytes_range};
 
 /// The expiry of leases. If the feature gate is enabled, the remaining time of long leases is
@@ -115,6 +116,14 @@ pub(super) fn limits(config: &Config) -> RequestLimits {
         learners_max: config.cluster.learners_max,
         revokes_first: config.gates.is_enabled(Gate::PriorityRequest),
     }
+}
+
+pub(super) fn quotas(config: &Config) -> Quotas {
+    let memory = MemoryLimits::new(
+        config.memory_quota_bytes,
+        ferrod_env::process::memory_limit(),
+    );
+    Quotas::new(config.prefix_quotas.clone(), memory)
 }
 
 /// The URLs as strings, in the same order.

@@ -1,8 +1,8 @@
 //! Compacts for the clients of `/v2` and `/kv`, see [`http_history`](crate::http_history).
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ferrod_datadir::layout;
@@ -20,8 +20,9 @@ use ferrod_recovery::{Contents, StateFile};
 use ferrod_replica::CompletionQueue;
 use ferrod_requests::RequestError;
 
-use crate::http_history::{Fill, HttpHistory, HttpNames};
+use crate::http_history::{Fill, HttpHistory, HttpNames, Need};
 use ferrod_engine::Engine;
+use ferrod_engine::internal::Quota;
 
 const FILE: StateFile = StateFile::named(layout::HTTP_KEYS);
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -74,23 +75,21 @@ pub(super) fn answer_names_request(history: &HttpHistory) -> PeerResponse {
 /// Does a round whenever a writer asks for one. With a retention that the operator has chosen,
 /// clients can count on that, and nothing is compacted here. Never returns.
 pub(super) async fn run(engine: Arc<Engine>, history: Arc<HttpHistory>, has_retention: bool) {
-    let quota = engine.limits.quota_bytes.filter(|_| !has_retention);
-    let mut compactor = quota.map(|quota| HttpCompactor {
+    let mut compactor = (!has_retention).then(|| HttpCompactor {
         engine: engine.clone(),
         history: history.clone(),
-        quota,
-        floor: 0,
+        floors: BTreeMap::new(),
         has_compacted: false,
         fruitless: None,
         warn_from: Duration::ZERO,
     });
     loop {
-        let wanted = tokio::time::timeout(TICK, history.wanted.notified()).await;
+        let _tick = tokio::time::timeout(TICK, history.wanted.notified()).await;
+        let needs = std::mem::take(&mut *history.needs.lock());
         if let Some(compactor) = &mut compactor {
             compactor.finish_deletes().await;
-            if wanted.is_ok() {
-                let needed = history.needed_bytes.swap(0, Ordering::Relaxed);
-                compactor.round(needed).await;
+            for need in needs.values() {
+                compactor.round(need).await;
             }
         }
         history.round_ended.notify_waiters();
@@ -100,9 +99,8 @@ pub(super) async fn run(engine: Arc<Engine>, history: Arc<HttpHistory>, has_rete
 struct HttpCompactor {
     engine: Arc<Engine>,
     history: Arc<HttpHistory>,
-    quota: u64,
-    /// The lowest size of the store since the last compaction.
-    floor: u64,
+    /// The lowest usage of the database and of the memory since the last compaction for them.
+    floors: BTreeMap<Option<Quota>, u64>,
     has_compacted: bool,
     /// The time of the last attempt that has freed nothing, and the compacted revision then.
     fruitless: Option<(Duration, i64)>,
@@ -119,35 +117,32 @@ struct Plan {
 }
 
 impl HttpCompactor {
-    fn used(&self) -> u64 {
-        let sizes = self.engine.backend_sizes();
-        sizes.map_or(0, |sizes| sizes.used_bytes)
-    }
-
     fn compacted(&self) -> i64 {
         self.engine.views.load().compacted()
-    }
-
-    fn fill(&self, needed: u64) -> Fill {
-        Fill::of(self.used() + needed, self.quota)
     }
 
     /// Deletes the rows of the last compaction without pauses, if there is little room.
     async fn finish_deletes(&self) {
         let compacted = self.compacted();
-        if self.engine.views.compaction_finished() < compacted && self.fill(0) > Fill::Low {
+        if self.engine.views.compaction_finished() < compacted
+            && Need::of_database(&self.engine, 0)
+                .is_some_and(|need| need.fill(&self.engine) > Fill::Low)
+        {
             self.engine.wait_compacted(compacted).await;
         }
     }
 
-    async fn round(&mut self, needed: u64) {
-        let used = self.used();
-        self.floor = self.floor.min(used);
+    async fn round(&mut self, need: &Need) {
+        let used = need.used_bytes(&self.engine);
+        let floor = self.floors.get_mut(&need.quota).map_or(0, |floor| {
+            *floor = used.min(*floor);
+            *floor
+        });
         // If the live keys take most of the quota, the history may grow into half of the rest.
-        let is_full =
-            self.fill(needed) > Fill::Low && used + needed >= self.floor.midpoint(self.quota);
+        let is_full = need.fill(&self.engine) > Fill::Low
+            && used + need.bytes >= floor.midpoint(need.limit_bytes);
         // The alarm may be that of another member, or from before a restart.
-        let is_due = is_full || self.engine.cluster.is_raised(AlarmType::Nospace);
+        let is_due = is_full || need.has_alarm(&self.engine);
         let pauses = self.fruitless.is_some_and(|(then, compacted)| {
             self.engine.clock.now() < then + RETRY_PAUSE && self.compacted() == compacted
         });
@@ -158,13 +153,18 @@ impl HttpCompactor {
                     self.fruitless = Some((self.engine.clock.now(), self.compacted()));
                     break;
                 }
-                (self.floor, self.has_compacted) = (self.used(), true);
-                if self.fill(needed) < Fill::Urgent {
+                self.has_compacted = true;
+                // The live bytes of a prefix are known, so it needs no floor.
+                if !matches!(need.quota, Some(Quota::Prefix(_))) {
+                    self.floors
+                        .insert(need.quota.clone(), need.used_bytes(&self.engine));
+                }
+                if need.fill(&self.engine) < Fill::Urgent {
                     break;
                 }
             }
         }
-        if self.has_compacted && self.fill(needed) < Fill::Urgent {
+        if self.has_compacted && need.quota.is_none() && need.fill(&self.engine) < Fill::Urgent {
             self.disarm().await;
         }
     }

@@ -1,0 +1,170 @@
+//! The quotas by prefix and of memory. Unlike the quota of the database they raise no alarm: the
+//! member that receives a request refuses it before the log, for as long as it does not fit.
+//!
+//! This module decides from a view. `engine/quota/admission.rs` applies the decisions.
+
+mod demand;
+mod memory;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+use ferrod_config::{PrefixQuotas, PrefixRule};
+use ferrod_mvcc::{KeyRange, View};
+use ferrod_proto::etcdserverpb::internal_raft_request::Request;
+use ferrod_proto::etcdserverpb::{PutRequest, TxnRequest};
+use ferrod_store::quota::put_cost;
+
+use demand::Demands;
+pub use demand::{Quota, QuotaNeed};
+pub use memory::{MemoryLimits, MemoryQuota};
+
+/// A survey looks at so many children of a prefix.
+const CHILDREN_MAX: usize = 10_000;
+
+/// The limits of one member.
+#[derive(Debug, Default)]
+pub struct Quotas {
+    /// The rules for prefixes.
+    pub rules: PrefixQuotas,
+    /// The quota of keys and leases in memory.
+    pub memory: MemoryQuota,
+    /// By the pattern of the rule.
+    fullest: Mutex<BTreeMap<String, PrefixFill>>,
+}
+
+/// How much of its limit a prefix takes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PrefixFill {
+    /// The rule that limits it.
+    pub rule: PrefixRule,
+    /// For a star without children, the pattern.
+    pub prefix: Vec<u8>,
+    /// Plain bytes, with the history.
+    pub used_bytes: u64,
+}
+
+impl Quotas {
+    /// The quotas of a member that knows nothing of the others yet.
+    pub fn new(rules: PrefixQuotas, memory: MemoryLimits) -> Quotas {
+        Quotas {
+            rules,
+            memory: MemoryQuota::new(memory),
+            fullest: Mutex::default(),
+        }
+    }
+
+    /// The first quota in which a request does not fit.
+    pub(crate) fn exceeded_by(&self, view: &View, request: &Request) -> Option<Quota> {
+        let mut demands = Demands::default();
+        match request {
+            Request::Put(put) => self.add_put(view, put, &mut demands),
+            Request::Txn(txn) => demands = self.demands_of(view, txn),
+            Request::LeaseGrant(_) => self.memory.add_grant(&mut demands),
+            _ => {}
+        }
+        demands.first_exceeded(|quota, limit| {
+            let used = self.used_bytes(view, quota);
+            if let Quota::Prefix(prefix) = quota
+                && used > limit / 4 * 3
+            {
+                self.note_fill(prefix, used);
+            }
+            used
+        })
+    }
+
+    /// What a transaction needs of each quota. The memory is left out while it is far from full.
+    pub fn needs_of(&self, view: &View, txn: &TxnRequest) -> Vec<QuotaNeed> {
+        self.demands_of(view, txn).into_needs().collect()
+    }
+
+    /// The bytes that count for a quota.
+    pub fn used_bytes(&self, view: &View, quota: &Quota) -> u64 {
+        match quota {
+            Quota::Prefix(prefix) => view.usage_below(prefix).bytes(),
+            Quota::Memory => self.memory.used_bytes(view),
+        }
+    }
+
+    fn demands_of(&self, view: &View, txn: &TxnRequest) -> Demands {
+        if self.rules.rules().next().is_none() && !self.memory.is_near(view) {
+            return Demands::default();
+        }
+        Demands::of_txn(txn, &|put, demands| self.add_put(view, put, demands))
+    }
+
+    fn add_put(&self, view: &View, put: &PutRequest, demands: &mut Demands) {
+        let mut limits = self.rules.limits_of(&put.key).peekable();
+        let is_near = self.memory.is_near(view);
+        if limits.peek().is_none() && !is_near {
+            return;
+        }
+        let present = view.usage(KeyRange::Single(&put.key));
+        let creates = present.keys == 0;
+        let kept_bytes = if put.ignore_value {
+            present.live_bytes
+        } else {
+            0
+        };
+        for (prefix, rule) in limits {
+            let quota = Quota::Prefix(Bytes::copy_from_slice(prefix));
+            demands.add(quota, rule.bytes(), put_cost(put) + kept_bytes, creates);
+        }
+        if is_near {
+            self.memory.add_put(view, &put.key, creates, demands);
+        }
+    }
+
+    /// The fullest prefix of each rule, as of the last survey.
+    pub fn fullest(&self) -> Vec<PrefixFill> {
+        self.lock_fullest().values().cloned().collect()
+    }
+
+    /// Finds the fullest prefix of each rule. Of very many children it looks at the first ones, and
+    /// at the fullest one that was written to.
+    pub fn survey(&self, view: &View) {
+        for rule in self.rules.rules() {
+            let pattern = rule.pattern();
+            let children = rule.parent().into_iter();
+            let children = children.flat_map(|parent| view.usage_by_child(parent.as_bytes()));
+            let largest = children
+                .take(CHILDREN_MAX)
+                .filter(|(child, _)| self.rules.rule_of(child) == Some(rule))
+                .map(|(child, usage)| (usage.bytes(), child))
+                .max();
+            let mut fullest = self.lock_fullest();
+            let known = fullest
+                .remove(pattern)
+                .map_or_else(|| pattern.into(), |fill| fill.prefix);
+            let known = (view.usage_below(&known).bytes(), known);
+            let (used_bytes, prefix) = largest.unwrap_or_default().max(known);
+            let rule = rule.clone();
+            fullest.insert(
+                pattern.to_owned(),
+                PrefixFill {
+                    rule,
+                    prefix,
+                    used_bytes,
+                },
+            );
+        }
+    }
+
+    fn note_fill(&self, prefix: &[u8], used_bytes: u64) {
+        if let Some(rule) = self.rules.rule_of(prefix)
+            && let Some(fill) = self.lock_fullest().get_mut(rule.pattern())
+            && fill.used_bytes < used_bytes
+        {
+            prefix.clone_into(&mut fill.prefix);
+            fill.used_bytes = used_bytes;
+        }
+    }
+
+    fn lock_fullest(&self) -> MutexGuard<'_, BTreeMap<String, PrefixFill>> {
+        self.fullest.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
