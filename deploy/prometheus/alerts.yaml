@@ -117,6 +117,24 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota"
           description: Compact the history, or raise --quota-backend-bytes. At 100 % the cluster refuses writes.
+      - alert: FerrodPrefixQuotaNearlyUsed
+        expr: max by (job, rule) (max_over_time(ferrod_prefix_quota_used_ratio[10m])) > 0.8
+        labels: {severity: warning}
+        annotations:
+          summary: A prefix of the rule {{ $labels.rule }} has used {{ $value | humanizePercentage }} of its limit
+          description: At 90 % its new keys are refused. "ferroctl usage" names it. Delete keys and compact, or raise --quota-prefix-bytes.
+      - alert: FerrodMemoryQuotaNearlyUsed
+        expr: max_over_time(ferrod_memory_quota_used_bytes[10m]) / (last_over_time(ferrod_memory_quota_bytes[10m]) > 0) > 0.8
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its memory for keys"
+          description: Delete keys and compact, or give it more memory. At 90 % new keys are refused, unless a quorum has more memory; then this member may be killed.
+      - alert: FerrodQuotaRefusesWrites
+        expr: sum by (job, reason) (increase(ferrod_refused_total{reason=~"prefix_quota|memory_quota"}[5m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} refuses writes because of a {{ $labels.reason }}"
+          description: Run "ferroctl top" to see which quota is full and who is refused. See docs/limits.md.
       - alert: FerrodDiskFull
         expr: last_over_time(ferrod_disk_full[2m]) == 1
         labels: {severity: critical}

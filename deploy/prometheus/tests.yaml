@@ -288,3 +288,27 @@ tests:
             value: 1
           - labels: ALERTS{alertname="FerrodLongQueue", alertstate="firing", instance="m1", job="ferrod", kind="write", severity="warning"}
             value: 1
+
+  # Events run away, and a compaction has just lowered their usage. m2 has little memory, and m3 no quota for it.
+  - interval: 1m
+    input_series:
+      - {series: 'ferrod_prefix_quota_used_ratio{job="ferrod", instance="m1", rule="/registry/*/"}', values: 0.5x10 0.9x7 0.6x20}
+      - {series: 'ferrod_prefix_quota_used_ratio{job="ferrod", instance="m1", rule="/registry/pods/"}', values: 0.7x40}
+      - {series: 'ferrod_refused_total{job="ferrod", instance="m1", reason="prefix_quota"}', values: 0x10 1+1x7 8x20}
+      - {series: 'ferrod_refused_total{job="ferrod", instance="m1", reason="memory_quota"}', values: 0x40}
+      - {series: 'ferrod_memory_quota_used_bytes{job="ferrod", instance="m2"}', values: 50x10 85x9 50x20}
+      - {series: 'ferrod_memory_quota_bytes{job="ferrod", instance="m2"}', values: 100x40}
+      - {series: 'ferrod_memory_quota_used_bytes{job="ferrod", instance="m3"}', values: 50x10 85x9 50x20}
+      - {series: 'ferrod_memory_quota_bytes{job="ferrod", instance="m3"}', values: 0x40}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 10m, exp_samples: []}
+      - expr: ALERTS
+        eval_time: 20m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodPrefixQuotaNearlyUsed", alertstate="firing", job="ferrod", rule="/registry/*/", severity="warning"}
+            value: 1
+          - labels: ALERTS{alertname="FerrodMemoryQuotaNearlyUsed", alertstate="firing", instance="m2", job="ferrod", severity="warning"}
+            value: 1
+          - labels: ALERTS{alertname="FerrodQuotaRefusesWrites", alertstate="firing", job="ferrod", reason="prefix_quota", severity="critical"}
+            value: 1
+      - {expr: ALERTS, eval_time: 35m, exp_samples: []}

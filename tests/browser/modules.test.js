@@ -161,6 +161,17 @@ test('the verdict names what is slow', () => {
   assert.equal(judged({ outages, sync: { a: 90_000 } }), 'problem: Writes are refused by b, c: an alarm.');
 });
 
+test('the verdict names a quota that is nearly used', () => {
+  const judged = (used_bytes, memory_used_bytes) => {
+    const all = cluster();
+    all.members[1].report.quotas = { prefixes: [{ rule: '/a/*/', used_bytes, limit_bytes: 100 }], memory_used_bytes, memory_quota_bytes: 100 };
+    return `${verdict(all).level}: ${verdict(all).text}`;
+  };
+  assert.match(judged(79, 79), /^good/);
+  assert.match(judged(81, 80), /^warning: The limit for \/a\/\*\/ is 81 % used/);
+  assert.match(judged(81, 90), /^problem: The memory quota of b is 90 % used/);
+});
+
 test('the continuous backup is that of the member that ships', () => {
   const idle = { is_shipping: false, start_time: 0, end_time: 0, start_revision: 0, end_revision: 0, lag_seconds: 0, full_time: 0, gaps: 0 };
   const shipping = { ...idle, is_shipping: true, start_time: 100, end_time: 900, start_revision: 7, end_revision: 1234, full_time: 410 };

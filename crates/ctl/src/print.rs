@@ -46,4 +46,4 @@ pub(crate) use format::{Format, Printable, Style, print};
 pub(crate) use lease::{Revoked, TimeToLive};
 pub(crate) use member_change::{Added, LeaderMoved, MemberDone};
 pub(crate) use snapshot::SnapshotStatus;
-pub(crate) use usage::{CallerRows, PrefixRows};
+pub(crate) use usage::{CallerRows, PrefixRows, quota_warnings};

@@ -16,10 +16,16 @@ function table(label, columns, rows) {
   return h('div', { class: 'scroll', tabindex: 0, role: 'region', 'aria-label': label }, h('table', {}, h('thead', {}, head), h('tbody', {}, rows.map(row))));
 }
 
-function child({ prefix, keys, live_bytes, history_bytes }) {
+function child({ prefix, keys, live_bytes, history_bytes }, quotas) {
   const name = showKey(fromBase64(prefix));
   const link = h('a', { class: 'key', href: `#${name.endsWith('/') ? 'usage' : 'key'}/${encodeURIComponent(name)}` }, name);
-  return [link, count(keys), size(live_bytes), size(history_bytes)];
+  const limit = quotas.find((quota) => quota.prefix === prefix)?.limit_bytes;
+  return [link, count(keys), size(live_bytes), size(history_bytes), limit ? size(limit) : '–'];
+}
+
+function quota({ prefix, used_bytes, limit_bytes }) {
+  const name = prefix ? showKey(fromBase64(prefix)) : 'Keys and leases in memory';
+  return [name, size(used_bytes), size(limit_bytes), `${Math.floor((100 * used_bytes) / limit_bytes)} %`];
 }
 
 function caller(row) {
@@ -33,7 +39,8 @@ export async function show({ main, argument, may, signal, again }) {
     append(main, h('p', {}, 'Only users with the role root see the usage.'));
     return;
   }
-  const { total, children, incomplete, callers } = await usage(readKey(argument.text), signal);
+  const { total, children, incomplete, callers, quotas, fullest, memory } = await usage(readKey(argument.text), signal);
+  const limited = fullest.concat(memory ?? []);
   append(
     main,
     h('h2', {}, argument.text || 'All keys'),
@@ -44,7 +51,9 @@ export async function show({ main, argument, may, signal, again }) {
       incomplete && 'There are too many children; these are the largest of the first ones. ',
       button('Refresh', again),
     ),
-    table('Largest prefixes', ['Prefix', 'Keys', 'Live', 'History'], children.map(child)),
+    table('Largest prefixes', ['Prefix', 'Keys', 'Live', 'History', 'Limit'], children.map((row) => child(row, quotas))),
+    limited.length > 0 && h('h2', {}, 'Quotas'),
+    limited.length > 0 && table('Quotas', ['Fullest of each quota', 'Used', 'Limit', 'Share'], limited.map(quota)),
     h('h2', {}, 'Callers of this member since its start'),
     table('Callers', ['Caller', 'Prefix', 'Requests', 'Writes', 'Received', 'Sent', 'Mean time', 'Mean time queued', 'Refused'], callers.slice(0, CALLERS).map(caller)),
   );

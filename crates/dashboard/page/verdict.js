@@ -17,11 +17,30 @@ const SLOW_COMMIT = 50_000;
 const SLOW_TURN = 500_000;
 /** Committed entries that wait. */
 const LONG_QUEUE = 1000;
+/** Shares of a quota. New keys are refused just below 90 %. */
+const NEAR_QUOTA = 0.8;
+const FULL_QUOTA = 0.89;
 
 const WHO_WAITS = 'The Usage tab of that member, and ferroctl top, show whose they are.';
 
 const problem = (text, advice) => ({ level: 'problem', text, advice });
 const warning = (text, advice) => ({ level: 'warning', text, advice });
+
+/** Warns of the fullest quota of any member, if that is nearly used. */
+function quotaVerdict(cluster) {
+  const all = cluster.members.flatMap(({ id, report }) => {
+    if (!report?.quotas) return [];
+    const { prefixes, memory_used_bytes, memory_quota_bytes } = report.quotas;
+    const rules = prefixes.map(({ rule, used_bytes, limit_bytes }) => [used_bytes / limit_bytes, `The limit for ${rule}`]);
+    return [...rules, [memory_used_bytes / memory_quota_bytes, `The memory quota of ${cluster.name(id)}`]];
+  });
+  const [share, name] = all.sort(([a], [b]) => b - a)[0] ?? [0];
+  if (share < NEAR_QUOTA) return null;
+  return (share < FULL_QUOTA ? warning : problem)(
+    `${name} is ${Math.round(100 * share)} % used; new keys fit up to 90 %.`,
+    'See under Usage what fills it. Delete keys and compact, or raise the limit.',
+  );
+}
 
 /** Returns a level (`good`, `warning` or `problem`), the sentence, and the advice. */
 export function verdict(cluster) {
@@ -36,6 +55,8 @@ export function verdict(cluster) {
       'A majority of the members must run and reach each other. Start the missing ones, and check the network between them.',
     );
   }
+  const quota = quotaVerdict(cluster);
+  if (quota?.level === 'problem') return quota;
   const refusals = ({ id }) => cluster.latency(refused(id), REFUSAL_SECONDS).total;
   const refusing = members.filter(refusals);
   if (refusing.length) {
@@ -83,6 +104,7 @@ export function verdict(cluster) {
   if (silent.length) {
     return warning(`Writes are fast, but${away}`, 'The cluster survives the loss of fewer members until they are back.');
   }
+  if (quota) return quota;
   const text = writes.total
     ? `Writes are fast: half of them are committed within ${duration(writes.p50)}, 99 % within ${duration(writes.p99)}.`
     : 'All members are there. Nothing was written in the last ten minutes.';

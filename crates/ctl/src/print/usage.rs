@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use bytes::Bytes;
-use ferrod_client::proto::usage::{CallerReport, PrefixUsage, UsageReport};
+use ferrod_client::proto::usage::{CallerReport, PrefixUsage, QuotaUsage, UsageReport};
 use ferrod_gotext::format_size;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -13,7 +13,6 @@ use super::table::TextTable;
 use super::{Printable, Style};
 use crate::directories::short_name;
 
-const PREFIX_COLUMNS: [&str; 4] = ["keys", "live", "history", "prefix"];
 const CALLER_COLUMNS: [&str; 9] = [
     "requests", "writes", "received", "sent", "time", "queued", "refused", "caller", "prefix",
 ];
@@ -58,11 +57,50 @@ fn write_columns(
     Ok(())
 }
 
+/// A sentence for each quota that is used to 80 % or more.
+pub(crate) fn quota_warnings(report: &UsageReport) -> impl Iterator<Item = String> {
+    report
+        .fullest
+        .iter()
+        .chain(&report.memory)
+        .filter_map(|quota| {
+            let percent = quota
+                .used_bytes
+                .saturating_mul(100)
+                .checked_div(quota.limit_bytes)?;
+            let limit = format_size(quota.limit_bytes);
+            (percent >= 80).then(|| match shown(&quota.prefix).as_str() {
+                "" => {
+                    format!("keys and leases have used {percent}% of the memory quota of {limit}")
+                }
+                prefix => format!("{prefix} has used {percent}% of its limit of {limit}"),
+            })
+        })
+}
+
 impl PrefixRows {
+    fn columns(&self) -> &'static [&'static str] {
+        match self.0.quotas.is_empty() {
+            true => &["keys", "live", "history", "prefix"],
+            false => &["keys", "live", "history", "limit", "prefix"],
+        }
+    }
+
+    /// The cell with the limit of a prefix, if there is such a column.
+    fn limit(&self, prefix: &Bytes) -> Option<String> {
+        let quota = self.0.quotas.iter().find(|quota| quota.prefix == prefix);
+        let cell = quota.map_or("-".to_owned(), |quota| format_size(quota.limit_bytes));
+        (!self.0.quotas.is_empty()).then_some(cell)
+    }
+
     fn rows(&self, hex: bool) -> impl Iterator<Item = Vec<String>> {
-        let row = |usage: &PrefixUsage, name| {
+        let row = move |usage: &PrefixUsage, name| {
             let [live, history] = [usage.live_bytes, usage.history_bytes].map(format_size);
-            vec![usage.keys.to_string(), live, history, name]
+            let numbers = [usage.keys.to_string(), live, history].into_iter();
+            numbers
+                .chain(self.limit(&usage.prefix))
+                .chain([name])
+                .collect()
         };
         let children = self
             .0
@@ -70,7 +108,10 @@ impl PrefixRows {
             .iter()
             .map(move |child| row(child, shown_prefix(&child.prefix, hex)));
         let sums = self.0.total.iter().flat_map(move |total| {
-            let mut rest = total.clone();
+            let mut rest = PrefixUsage {
+                prefix: Bytes::new(),
+                ..*total
+            };
             for child in &self.0.children {
                 rest.keys = rest.keys.saturating_sub(child.keys);
                 rest.live_bytes = rest.live_bytes.saturating_sub(child.live_bytes);
@@ -86,7 +127,12 @@ impl PrefixRows {
 
 impl Printable for PrefixRows {
     fn simple(&self, style: &Style, out: &mut dyn Write) -> io::Result<()> {
-        write_columns(&PREFIX_COLUMNS, 3, self.rows(style.hex), out)
+        write_columns(
+            self.columns(),
+            self.columns().len() - 1,
+            self.rows(style.hex),
+            out,
+        )
     }
 
     fn json(&self, _: &Style) -> impl Serialize {
@@ -102,18 +148,31 @@ impl Printable for PrefixRows {
             "total": self.0.total.as_ref().map(one),
             "children": self.0.children.iter().map(one).collect::<Value>(),
             "incomplete": self.0.incomplete,
+            "quotas": self.0.quotas.iter().map(of_quota).collect::<Value>(),
+            "fullest": self.0.fullest.iter().map(of_quota).collect::<Value>(),
+            "memory": self.0.memory.as_ref().map(of_quota),
         })
     }
 
     fn table(&self) -> Option<TextTable> {
-        Some(TextTable::new(&PREFIX_COLUMNS, self.rows(false)))
+        Some(TextTable::new(self.columns(), self.rows(false)))
     }
 
     fn complaints(&self, _: &Style) -> String {
-        let text =
-            "Warning: this prefix has too many children; these are the largest of the first ones\n";
-        if self.0.incomplete { text } else { "" }.to_owned()
+        let text = "this prefix has too many children; these are the largest of the first ones";
+        let warnings = quota_warnings(&self.0).chain(self.0.incomplete.then(|| text.to_owned()));
+        warnings
+            .map(|warning| format!("Warning: {warning}\n"))
+            .collect()
     }
+}
+
+fn of_quota(quota: &QuotaUsage) -> Value {
+    json!({
+        "prefix": Base64(&quota.prefix),
+        "used_bytes": quota.used_bytes,
+        "limit_bytes": quota.limit_bytes,
+    })
 }
 
 impl CallerRows {

@@ -4,9 +4,10 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::sync::Arc;
 
+use ferrod_engine::internal::Quotas;
 use ferrod_mvcc::{KeyRange, Usage, View};
 use ferrod_proto::ApiError;
-use ferrod_proto::usage::{PrefixUsage, UsageReport, UsageRequest};
+use ferrod_proto::usage::{PrefixUsage, QuotaUsage, UsageReport, UsageRequest};
 use ferrod_store::authorize::api_error;
 use tonic::Status;
 
@@ -17,6 +18,8 @@ use crate::callers::Callers;
 const RETURNED_MAX: usize = 1000;
 /// Children that are looked at. So many take about a third of a second.
 const VISITED_MAX: usize = 200_000;
+/// Longer names are cut off, because keys may have megabytes.
+const NAME_BYTES_MAX: usize = 1024;
 
 pub(super) async fn report(call: &Call, request: UsageRequest) -> Result<UsageReport, Status> {
     let (engine, services) = (&call.worker.engine, &call.worker.services);
@@ -29,6 +32,7 @@ pub(super) async fn report(call: &Call, request: UsageRequest) -> Result<UsageRe
     is_root.map_err(|error| status::of(api_error(error)))?;
     let permit = services.usage_permit.clone().acquire_owned().await;
     let (view, tables) = (engine.views.load(), services.callers.lock().clone());
+    let engine = engine.clone();
     let reporting = tokio::task::spawn_blocking(move || {
         let _permit = permit;
         let count = RETURNED_MAX.min(request.children as usize);
@@ -36,9 +40,34 @@ pub(super) async fn report(call: &Call, request: UsageRequest) -> Result<UsageRe
         (report.children, report.incomplete) = largest_children(&view, &request.prefix, count);
         report.total = Some(of(&request.prefix, total(&view, &request.prefix)));
         report.callers = Callers::report(tables.iter().map(Arc::as_ref));
+        add_quotas(engine.quotas(), &view, &mut report);
         report
     });
     reporting.await.map_err(|_| status::of(ApiError::Stopped))
+}
+
+fn add_quotas(quotas: &Quotas, view: &View, report: &mut UsageReport) {
+    let quota = |prefix: &[u8], used_bytes, limit_bytes| QuotaUsage {
+        prefix: prefix[..prefix.len().min(NAME_BYTES_MAX)].to_vec().into(),
+        used_bytes,
+        limit_bytes,
+    };
+    for usage in report.total.iter().chain(&report.children) {
+        let (rule, used) = (
+            quotas.rules.rule_of(&usage.prefix),
+            usage.live_bytes + usage.history_bytes,
+        );
+        report
+            .quotas
+            .extend(rule.map(|rule| quota(&usage.prefix, used, rule.bytes())));
+    }
+    for fill in quotas.fullest() {
+        report
+            .fullest
+            .push(quota(&fill.prefix, fill.used_bytes, fill.rule.bytes()));
+    }
+    let limit = quotas.memory.enforced().quota();
+    report.memory = limit.map(|limit| quota(b"", quotas.memory.used_bytes(view), limit));
 }
 
 /// Leaves out the empty key that a restore with `--bump-revision` adds, which no client can see.
@@ -51,8 +80,6 @@ fn total(view: &View, prefix: &[u8]) -> Usage {
 
 /// Also returns whether some were not looked at.
 fn largest_children(view: &View, prefix: &[u8], count: usize) -> (Vec<PrefixUsage>, bool) {
-    /// Longer names are cut off, because keys may have megabytes.
-    const NAME_BYTES_MAX: usize = 1024;
     if count == 0 {
         return (Vec::new(), false);
     }

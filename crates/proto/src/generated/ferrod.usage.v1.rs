@@ -70,6 +70,24 @@ pub struct UsageReport {
     pub incomplete: bool,
     #[prost(message, repeated, tag = "4")]
     pub callers: ::prost::alloc::vec::Vec<CallerReport>,
+    /// The quotas of the prefix and of the listed children, for those that have one.
+    #[prost(message, repeated, tag = "10")]
+    pub quotas: ::prost::alloc::vec::Vec<QuotaUsage>,
+    /// For each rule of --quota-prefix-bytes, its fullest prefix.
+    #[prost(message, repeated, tag = "11")]
+    pub fullest: ::prost::alloc::vec::Vec<QuotaUsage>,
+    /// The keys and leases in memory, if they have a quota. It has no prefix.
+    #[prost(message, optional, tag = "12")]
+    pub memory: ::core::option::Option<QuotaUsage>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct QuotaUsage {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub prefix: ::prost::bytes::Bytes,
+    #[prost(uint64, tag = "2")]
+    pub used_bytes: u64,
+    #[prost(uint64, tag = "3")]
+    pub limit_bytes: u64,
 }
 #[non_exhaustive]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -5,7 +5,7 @@ use ferrod_grpc::internal::InProcessClient;
 use ferrod_grpc::internal::reply::{self, ReplyBody};
 use ferrod_http::DrainedBody;
 use ferrod_http::reply::{JSON, only_get};
-use ferrod_proto::usage::{CallerReport, PrefixUsage, UsageRequest};
+use ferrod_proto::usage::{CallerReport, PrefixUsage, QuotaUsage, UsageRequest};
 use http::header::CACHE_CONTROL;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use percent_encoding::percent_decode_str;
@@ -44,6 +44,9 @@ pub(super) async fn answer(
         "total": report.total.as_ref().map(of_prefix),
         "children": report.children.iter().map(of_prefix).collect::<Value>(),
         "incomplete": report.incomplete,
+        "quotas": report.quotas.iter().map(of_quota).collect::<Value>(),
+        "fullest": report.fullest.iter().map(of_quota).collect::<Value>(),
+        "memory": report.memory.as_ref().map(of_quota),
         "callers": report.callers.iter().map(of_caller).collect::<Value>(),
     });
     let mut page = ferrod_http::reply::reply(StatusCode::OK, JSON, json.to_string());
@@ -58,6 +61,14 @@ fn of_prefix(usage: &PrefixUsage) -> Value {
         "keys": usage.keys,
         "live_bytes": usage.live_bytes,
         "history_bytes": usage.history_bytes,
+    })
+}
+
+fn of_quota(quota: &QuotaUsage) -> Value {
+    json!({
+        "prefix": BASE64_STANDARD.encode(&quota.prefix),
+        "used_bytes": quota.used_bytes,
+        "limit_bytes": quota.limit_bytes,
     })
 }
 

@@ -13,8 +13,11 @@ const FAMILIES: [&str; 4] = ["etcd_", "ferrod_", "grpc_server_", "process_"];
 /// Labels that Prometheus adds, or that each histogram has.
 const ALWAYS: [&str; 3] = ["job", "instance", "le"];
 
-/// Has series only in a mixed cluster, whose suite checks it.
-const OF_MIXED_CLUSTERS: &str = "ferrod_server_etcd_member_differs";
+/// These have series only in a mixed cluster, or with rules for prefixes. Other tests check them.
+const OPTIONAL: [&str; 2] = [
+    "ferrod_server_etcd_member_differs",
+    "ferrod_prefix_quota_used_ratio",
+];
 
 /// Checks that each query finds the series and the labels that it reads.
 ///
@@ -25,7 +28,7 @@ pub(super) fn check(scrape: &Scrape) -> Result<()> {
     let is_ferrod = scrape.has("ferrod_disk_full", &[]);
     for query in all(&workspace().join("deploy"))? {
         let labels = grouped_by(&query);
-        for name in series(&query).filter(|name| *name != OF_MIXED_CLUSTERS) {
+        for name in series(&query).filter(|name| !OPTIONAL.contains(name)) {
             let is_here = scrape.has(name, &labels) || (!is_ferrod && name.starts_with("ferrod_"));
             ensure!(is_here, "{name} {labels:?} is not there: {query}");
         }

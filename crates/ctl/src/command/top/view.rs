@@ -40,7 +40,7 @@ pub(super) fn draw(
     area: Rect,
     buffer: &mut Buffer,
 ) {
-    let area = draw_outages(members, area, buffer);
+    let area = draw_outages(members, &callers.near_quotas, area, buffer);
     let height = u16::try_from(members.len())
         .unwrap_or(u16::MAX)
         .saturating_add(2);
@@ -93,8 +93,13 @@ pub(super) fn draw(
     note.render(bottom, buffer);
 }
 
-/// Says which members refuse writes and why, and returns the area below.
-fn draw_outages(members: &[MemberRates], area: Rect, buffer: &mut Buffer) -> Rect {
+/// Says which members refuse writes and why, and which quotas are near. Returns the area below.
+fn draw_outages(
+    members: &[MemberRates],
+    near_quotas: &[String],
+    area: Rect,
+    buffer: &mut Buffer,
+) -> Rect {
     let line = |member: &MemberRates| {
         let text = format!(
             "{} refuses writes: {}",
@@ -103,7 +108,10 @@ fn draw_outages(members: &[MemberRates], area: Rect, buffer: &mut Buffer) -> Rec
         );
         Some(Line::from(text).red().bold())
     };
-    let lines: Vec<Line<'_>> = members.iter().filter_map(line).collect();
+    let quotas = near_quotas
+        .iter()
+        .map(|text| Line::from(text.as_str()).red());
+    let lines: Vec<Line<'_>> = members.iter().filter_map(line).chain(quotas).collect();
     let height = Constraint::Length(u16::try_from(lines.len()).unwrap_or(u16::MAX));
     let [above, below] = Layout::vertical([height, Constraint::Fill(1)]).areas(area);
     Paragraph::new(lines).render(above, buffer);
