@@ -45,6 +45,8 @@ pub enum Software {
     KubernetesBackup,
     /// A control plane with thousands of nodes, on one member
     KubernetesNodes,
+    /// Only the last step of `kubernetes`: events run away
+    KubernetesRunaway,
     /// Custom resources of the storage operator Rook
     Rook,
     /// A name server whose records are keys
@@ -68,6 +70,7 @@ pub fn run(options: &Options) -> Result<()> {
         | Software::Kubernetes
         | Software::KubernetesBackup
         | Software::KubernetesNodes
+        | Software::KubernetesRunaway
         | Software::Rook
             if !options.is_alone =>
         {
@@ -77,6 +80,9 @@ pub fn run(options: &Options) -> Result<()> {
         Software::Kubernetes => kubernetes::run(),
         Software::KubernetesBackup => kubernetes::run_with_backup(),
         Software::KubernetesNodes => kubernetes::run_many_nodes(options.nodes),
+        Software::KubernetesRunaway => {
+            kubernetes::add_addresses().and_then(|()| kubernetes::run_runaway())
+        }
         Software::Rook => rook::run(),
         Software::Coredns => coredns::run(),
         Software::M3 => m3::run(),

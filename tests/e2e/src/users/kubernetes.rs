@@ -2,7 +2,7 @@
 //!
 //! kubeadm configures everything, by the commands of `docs/kubernetes.md`. The leader of three
 //! members dies during a rollout. Then a cluster moves from etcd to ferrod and back, with all
-//! objects: a single member at rest, and three during rollouts.
+//! objects: a single member at rest, and three during rollouts. At last, events run away.
 
 mod backup;
 mod changes;
@@ -12,6 +12,7 @@ mod many_nodes;
 mod members;
 mod page;
 mod rolling_move;
+mod runaway;
 
 use std::path::Path;
 use std::process::Command;
@@ -32,6 +33,7 @@ pub(super) use many_nodes::run as run_many_nodes;
 pub(crate) use members::Members;
 use members::Server;
 pub(crate) use page::Page;
+pub(super) use runaway::run as run_runaway;
 
 const PAGE: &str = "kubernetes.md";
 const PODS: &str = "/api/v1/namespaces/default/pods";
@@ -49,7 +51,8 @@ pub(super) fn run() -> Result<()> {
     add_addresses()?;
     run_test(async |folder| a_leader_dies_during_a_rollout(folder).await)?;
     run_test(async |folder| moves_over_and_back(folder).await)?;
-    run_test(async |folder| rolling_move::run(folder).await)
+    run_test(async |folder| rolling_move::run(folder).await)?;
+    runaway::run()
 }
 
 /// Gives the addresses of the page to the network of this process.

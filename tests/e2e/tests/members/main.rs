@@ -15,6 +15,7 @@ mod joining;
 mod limits;
 mod programs;
 mod proxying;
+mod quotas;
 mod restores;
 mod running;
 mod settings;

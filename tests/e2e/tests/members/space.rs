@@ -46,7 +46,7 @@ async fn put_many(
     client.kv().txn(txn).await.map(drop)
 }
 
-async fn delete(client: &Client, prefix: &str) -> Result<(), Status> {
+pub(super) async fn delete(client: &Client, prefix: &str) -> Result<(), Status> {
     let request = DeleteRangeRequest {
         key: prefix.to_owned().into(),
         range_end: format!("{prefix}~").into(),
@@ -55,7 +55,7 @@ async fn delete(client: &Client, prefix: &str) -> Result<(), Status> {
     client.kv().delete_range(request).await.map(drop)
 }
 
-async fn compact(cluster: &Cluster, physical: bool) -> Result<()> {
+pub(super) async fn compact(cluster: &Cluster, physical: bool) -> Result<()> {
     let revision = cluster
         .status(0)
         .await?
@@ -85,7 +85,12 @@ async fn raise_no_space(cluster: &Cluster, member: usize) -> Result<()> {
     Ok(())
 }
 
-async fn wait_for_page(cluster: &Cluster, member: usize, path: &str, words: &str) -> Result<()> {
+pub(super) async fn wait_for_page(
+    cluster: &Cluster,
+    member: usize,
+    path: &str,
+    words: &str,
+) -> Result<()> {
     let found = poll(PATIENCE, async || {
         let page = pages::get(&cluster.setup(member).endpoint(), path)
             .await
