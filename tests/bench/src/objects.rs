@@ -156,12 +156,12 @@ mod tests {
 
     #[test]
     fn values_have_the_size_of_real_objects_and_shrink_as_much() {
-        // The mean length, and what zstd 1 leaves of it.
+        // The mean length, and what zstd 1 and LZ4 leave of it.
         let real = [
-            (Resource::Leases, [496.0, 0.765]),
-            (Resource::Nodes, [7862.0, 0.417]),
-            (Resource::Pods, [8558.0, 0.351]),
-            (Resource::Events, [668.0, 0.698]),
+            (Resource::Leases, [496.0, 0.765, 0.803]),
+            (Resource::Nodes, [7862.0, 0.417, 0.572]),
+            (Resource::Pods, [8558.0, 0.351, 0.442]),
+            (Resource::Events, [668.0, 0.698, 0.787]),
         ];
         for (resource, real) in real {
             let made = figures(&Values::new(resource, false));
@@ -171,11 +171,12 @@ mod tests {
         }
     }
 
-    fn figures(values: &Values) -> [f64; 2] {
+    fn figures(values: &Values) -> [f64; 3] {
         let sum = |len: fn(&Vec<u8>) -> usize| values.0.iter().map(len).sum::<usize>() as f64;
         let plain = sum(Vec::len);
         let zstd = sum(|value| zstd::bulk::compress(value, 1).unwrap().len());
-        [plain / VARIANTS as f64, zstd / plain]
+        let lz4 = sum(|value| lz4::block::compress(value, None, false).unwrap().len());
+        [plain / VARIANTS as f64, zstd / plain, lz4 / plain]
     }
 
     #[test]
