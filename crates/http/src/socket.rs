@@ -11,7 +11,7 @@
 #[cfg_attr(not(target_os = "linux"), path = "socket/plain.rs")]
 mod packets;
 
-use std::io::{self, IoSlice};
+use std::io::{self, IoSlice, Write as _};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -80,7 +80,7 @@ struct BufferedWriter {
 /// The connection to the client.
 enum Transport {
     Plain(TcpStream),
-    /// The bytes of one write become one run of TLS records, and one system call.
+    /// rustls collects records until it has 64 KiB, or the poll of the connection ends.
     Encrypted(Box<TlsStream<Eager>>),
 }
 
@@ -235,6 +235,8 @@ impl BufferedWriter {
             if taken > 0 {
                 if self.lets_others_run.load(Ordering::Relaxed) {
                     let_others_run(cx, taken);
+                } else {
+                    ferrod_env::steps::spend(taken);
                 }
                 return Poll::Ready(Ok(taken));
             }
@@ -266,7 +268,7 @@ impl BufferedWriter {
         let all = &all[..=count];
         let written = ready!(match &mut self.transport {
             Transport::Plain(stream) => poll_send(stream, cx, all, next),
-            Transport::Encrypted(tls) => Pin::new(tls).poll_write_vectored(cx, all),
+            Transport::Encrypted(tls) => poll_encrypt(tls, cx, all),
         })?;
         if written == 0 {
             return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
@@ -320,6 +322,20 @@ fn let_others_run(cx: &mut Context<'_>, written: usize) {
             return;
         }
     }
+}
+
+/// Encrypts as much as rustls takes, and sends its records only to make room for more.
+fn poll_encrypt(
+    tls: &mut TlsStream<Eager>,
+    cx: &mut Context<'_>,
+    slices: &[IoSlice<'_>],
+) -> Poll<io::Result<usize>> {
+    let taken = tls.get_mut().1.writer().write_vectored(slices)?;
+    if taken > 0 {
+        return Poll::Ready(Ok(taken));
+    }
+    ready!(Pin::new(&mut *tls).poll_flush(cx))?;
+    Poll::Ready(tls.get_mut().1.writer().write_vectored(slices))
 }
 
 fn poll_send(
