@@ -2,13 +2,14 @@
 
 use super::{Hub, StreamId, WatcherKey};
 use crate::pace::{Budget, MOVE, RESPONSE};
-use crate::{Body, KeyRange, WatchId};
+use crate::{Body, KeyRange, Revision, WatchId};
 use std::borrow::Cow;
 
 /// Work for a stream that may have to wait, or take several steps.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Chore {
-    Progress,
+    /// Waits for the delivery of this revision, of which the client may have been told.
+    Progress(Revision),
     /// Regular notifications for the watchers from this id on.
     Tick(WatchId),
     Close,
@@ -25,7 +26,7 @@ impl Hub {
     /// no response if the stream has no watchers, if one of them is not up to date or waits for a
     /// future revision, or if the queue is full. The client must then ask again.
     pub fn request_progress(&mut self, stream: StreamId) {
-        self.begin_chore(stream, Chore::Progress);
+        self.begin_chore(stream, Chore::Progress(self.newest()));
     }
 
     /// Sends regular progress notifications: to each watcher of the stream that has requested them,
@@ -69,7 +70,7 @@ impl Hub {
             return;
         };
         let is_unfinished = match chore {
-            Chore::Progress => &mut stream.awaits_progress,
+            Chore::Progress(_) => &mut stream.awaits_progress,
             Chore::Tick(_) => &mut stream.is_ticking,
             Chore::Close => &mut stream.is_closing,
         };
@@ -86,9 +87,14 @@ impl Hub {
 
     /// Call this only between two deliveries.
     pub(super) fn continue_chores(&mut self, budget: &mut Budget) {
-        while !budget.is_spent()
-            && let Some((id, chore)) = self.chores.pop_front()
-        {
+        // A chore that must wait goes to the end of the queue.
+        for _ in 0..self.chores.len() {
+            if budget.is_spent() {
+                return;
+            }
+            let Some((id, chore)) = self.chores.pop_front() else {
+                return;
+            };
             if let Some(stream) = self.streams.get_mut(id) {
                 // Its next requests may have waited.
                 stream.announce(id, &mut self.ready);
@@ -100,7 +106,8 @@ impl Hub {
 
     fn do_chore(&mut self, stream: StreamId, chore: Chore, budget: &mut Budget) {
         let rest = match chore {
-            Chore::Progress => {
+            Chore::Progress(awaited) if self.revision() < awaited => Some(chore),
+            Chore::Progress(_) => {
                 self.streams[stream].awaits_progress = false;
                 if self.streams[stream].knows_all(self.revision()) {
                     self.offer_progress(stream, WatchId::NONE);

@@ -51,7 +51,7 @@ impl HubWatcher {
 
     /// Returns whether it has received all events up to `now`.
     pub(super) fn knows_all(&self, now: Revision) -> bool {
-        self.place == Place::Live && self.start <= now
+        self.place == Place::Live && self.start <= now && self.next <= now.next()
     }
 
     /// Returns a response with events for it.

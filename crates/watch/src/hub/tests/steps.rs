@@ -255,3 +255,21 @@ fn only_many_events_are_freed_elsewhere() {
         assert_eq!(DISPOSED.get(), disposed);
     }
 }
+
+#[test]
+fn progress_is_never_before_the_creation_of_a_watcher() {
+    let mut owner = Owner::new();
+    owner.watch(0, 1..MANY);
+    for revision in 2..=4 {
+        let events = vec![Event::new(EventKind::Delete, key(0), key(0))];
+        let batch = Arc::new(EventBatch::new(Revision(revision), events));
+        owner.call(|hub, rows| hub.on_batch(&batch, rows));
+    }
+    assert!(owner.hub.revision() < Revision(4));
+    let stream = owner.watch(0, [1]);
+    owner.hub.progress_tick(stream);
+    owner.hub.request_progress(stream);
+    let responses = owner.read(stream);
+    let revisions: Vec<_> = responses.iter().map(|it| it.header_revision).collect();
+    assert_eq!(revisions, [Revision(4)]);
+}
