@@ -9,6 +9,9 @@ use zstd::zstd_safe::{CCtx, DCtx};
 const LEVEL: i32 = 1;
 const SHORT_LEVEL: i32 = -1;
 const SHORT_BYTES: usize = 2048;
+/// LZ4 is about a quarter longer than zstd. From this length on, that is more than a row gains by
+/// sharing pages, so data that fit a quota in format 2 might exceed it in format 3.
+const LONG_BYTES: usize = 20 << 10;
 
 thread_local! {
     static COMPRESSOR: RefCell<CCtx<'static>> = RefCell::new(CCtx::create());
@@ -41,10 +44,11 @@ impl Codec {
     /// Returns the codecs to try in turn, each with the most that a row of `len` bytes may keep.
     /// LZ4 has no entropy coding, and so gains little from text such as base64.
     pub(super) fn attempts(self, len: usize) -> impl Iterator<Item = (Codec, usize)> {
-        let has_fallback = self == Codec::Lz4 && len >= SHORT_BYTES;
+        let codec = if len < LONG_BYTES { self } else { Codec::Zstd };
+        let has_fallback = codec == Codec::Lz4 && len >= SHORT_BYTES;
         let room = len - len / 8;
         let first = if has_fallback { len - len / 4 } else { room };
-        std::iter::once((self, first)).chain(has_fallback.then_some((Codec::Zstd, room)))
+        std::iter::once((codec, first)).chain(has_fallback.then_some((Codec::Zstd, room)))
     }
 
     /// Returns the cost of expanding a byte, in bytes copied.

@@ -118,3 +118,11 @@ fn text_without_repeats_gets_zstd() {
     assert_eq!(Codec::of(&stored), Some(Codec::Zstd));
     assert_eq!(opened(&stored).unwrap(), row(&letters));
 }
+
+#[test]
+fn long_values_get_zstd() {
+    for (len, codec) in [(20_000, Codec::Lz4), (21_000, Codec::Zstd)] {
+        let stored = compress(&row(&vec![b'a'; len]), Codec::Lz4).unwrap();
+        assert_eq!(Codec::of(&stored), Some(codec));
+    }
+}
