@@ -65,7 +65,8 @@ impl Call {
         meter: Option<&'c Arc<dyn ResponseMeter>>,
     ) -> impl Future<Output = Result<Answer, RequestError>> + Send {
         let window = &self.worker.services.write_window;
-        let turn = match WriteCost::of(&request, self.request_bytes().len()) {
+        let (bytes, views) = (self.request_bytes().len(), &self.worker.engine.views);
+        let turn = match WriteCost::of(&request, bytes, views) {
             Some(cost) if self.kind != CallKind::Cleanup => window.try_turn(cost).ok_or(cost),
             _ => Ok(window.bypass()),
         };
