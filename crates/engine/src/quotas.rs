@@ -15,7 +15,7 @@ use bytes::Bytes;
 use ferrod_config::{PrefixQuotas, PrefixRule};
 use ferrod_mvcc::{KeyRange, View};
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
-use ferrod_proto::etcdserverpb::{PutRequest, TxnRequest};
+use ferrod_proto::etcdserverpb::{PutRequest, TxnRequest, request_op};
 use ferrod_store::quota::put_cost;
 
 use demand::Demands;
@@ -24,6 +24,8 @@ pub use memory::{MemoryLimits, MemoryQuota};
 
 /// A survey looks at so many children of a prefix.
 const CHILDREN_MAX: usize = 10_000;
+/// Limit of the value that marks a directory of `/v2`.
+const MARKER_BYTES_MAX: usize = 64;
 
 /// The limits of one member.
 #[derive(Debug, Default)]
@@ -84,7 +86,14 @@ impl Quotas {
 
     /// The bytes that count for a quota.
     pub fn used_bytes(&self, view: &View, quota: &Quota) -> u64 {
+        // A compaction at the newest revision keeps the tombstones of that revision. They go only
+        // after another write, and so must not prevent it.
+        let is_compacted = view.compacted() == view.revision();
         match quota {
+            Quota::Prefix(prefix) if is_compacted => view.usage_below(prefix).live_bytes,
+            Quota::Memory if is_compacted && view.usage(KeyRange::ALL).history_bytes > 0 => {
+                self.memory.live_bytes(view)
+            }
             Quota::Prefix(prefix) => view.usage_below(prefix).bytes(),
             Quota::Memory => self.memory.used_bytes(view),
         }
@@ -94,7 +103,15 @@ impl Quotas {
         if self.rules.rules().next().is_none() && !self.memory.is_near(view) {
             return Demands::default();
         }
-        Demands::of_txn(txn, &|put, demands| self.add_put(view, put, demands))
+        let directory = directory_of_deleted(view, txn);
+        Demands::of_txn(txn, &|put, demands| {
+            if directory != Some(&put.key[..])
+                || put.value.len() > MARKER_BYTES_MAX
+                || put.ignore_value
+            {
+                self.add_put(view, put, demands);
+            }
+        })
     }
 
     fn add_put(&self, view: &View, put: &PutRequest, demands: &mut Demands) {
@@ -167,4 +184,19 @@ impl Quotas {
     fn lock_fullest(&self) -> MutexGuard<'_, BTreeMap<String, PrefixFill>> {
         self.fullest.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The directory from which a transaction first deletes. A delete of `/v2` may put a marker there, which
+/// does not count, because deletes are the way out of a full quota.
+fn directory_of_deleted<'t>(view: &View, txn: &'t TxnRequest) -> Option<&'t [u8]> {
+    let key = txn.success.iter().find_map(|op| match &op.request {
+        Some(request_op::Request::RequestDeleteRange(delete)) => {
+            let range = KeyRange::from_request(&delete.key, &delete.range_end);
+            (view.count(range) > 0).then_some(&delete.key[..])
+        }
+        _ => None,
+    })?;
+    let name = key.strip_suffix(b"/").unwrap_or(key);
+    let slash = name.iter().rposition(|byte| *byte == b'/')?;
+    txn.failure.is_empty().then_some(&name[..=slash])
 }

@@ -128,11 +128,37 @@ impl MemoryQuota {
         view.total_key_memory() + self.leases.load(Ordering::Relaxed) * LEASE_BYTES
     }
 
+    /// About the same without any history.
+    pub(super) fn live_bytes(&self, view: &View) -> u64 {
+        let of_keys = view.key_count() * PUT_BYTES + view.key_bytes(KeyRange::ALL);
+        of_keys.min(view.total_key_memory()) + self.leases.load(Ordering::Relaxed) * LEASE_BYTES
+    }
+
     /// How many of so many keys, with this total length, one request may delete. Some always may,
     /// because that is the way out.
     pub(crate) fn deletable(&self, view: &View, keys: u64, key_bytes: u64) -> u64 {
+        self.deletable_beside(self.used_bytes(view), keys, key_bytes)
+    }
+
+    /// Whether any lease may be too large to end. Deleting a key takes at most six times its memory.
+    pub(crate) fn may_have_full_lease(&self, view: &View) -> bool {
+        self.used_bytes(view) >= self.enforced().total_bytes / 64
+    }
+
+    /// Whether a lease with such keys could end even if the quota were used up. An eighth is left
+    /// for the puts that are on their way.
+    pub(crate) fn lease_has_room(&self, keys: u64, key_bytes: u64) -> bool {
+        let MemoryLimits {
+            quota_bytes,
+            total_bytes,
+        } = self.enforced();
+        let [keys, key_bytes] = [keys, key_bytes].map(|count| count + count / 8);
+        self.deletable_beside(quota_bytes.min(total_bytes / 2), keys, key_bytes) == keys
+    }
+
+    fn deletable_beside(&self, used_bytes: u64, keys: u64, key_bytes: u64) -> u64 {
         let total = self.enforced().total_bytes;
-        let free = (total - total / 8).saturating_sub(BASE_BYTES + self.used_bytes(view));
+        let free = (total - total / 8).saturating_sub(BASE_BYTES + used_bytes);
         let each = DELETE_BYTES_PER_KEY + DELETE_COPIES_OF_KEY * key_bytes / keys.max(1);
         (free.max(total / 64) / each).max(1).min(keys)
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ferrod_mvcc::backend::Memory;
 use ferrod_mvcc::{EntryId, KeySpace, KeySpaceOptions};
 use ferrod_proto::etcdserverpb::request_op::Request as Op;
-use ferrod_proto::etcdserverpb::{LeaseGrantRequest, RequestOp};
+use ferrod_proto::etcdserverpb::{DeleteRangeRequest, LeaseGrantRequest, RequestOp};
 
 use super::*;
 
@@ -205,4 +205,41 @@ fn deletes_get_the_memory_that_is_left_and_always_some() {
     quota.count_leases(4_000_000);
     assert!((10_000..100_000).contains(&quota.deletable(&view, 1_000_000, 50_000_000)));
     assert_eq!(quota.deletable(&view, 1, 100 << 20), 1);
+}
+
+#[test]
+fn a_delete_and_a_compaction_make_room_without_another_write() {
+    for (rules, memory) in [("/a/=20000", -1), ("", 20_000)] {
+        let mut store = Store::new(rules, memory);
+        let long_key = |number| put(&format!("/a/{number:03000}"), 0);
+        store.fill(long_key);
+        let mut txn = store.space.write();
+        txn.delete_range(KeyRange::ALL, false).unwrap();
+        txn.commit();
+        store.space.compact(store.space.revision()).unwrap();
+        while store.space.maintain() {}
+        store.space.publish(EntryId::default());
+        assert!(store.write(&long_key(1000)), "{rules}");
+    }
+}
+
+#[test]
+fn the_marker_of_an_emptied_directory_passes() {
+    let mut store = Store::new("/a/=2000", -1);
+    store.fill(|number| put(&format!("/a/d/{number}"), 0));
+    let fits = |deleted: &'static str, marker, bytes| {
+        let delete = DeleteRangeRequest {
+            key: deleted.into(),
+            ..DeleteRangeRequest::default()
+        };
+        let ops = vec![
+            Op::RequestDeleteRange(delete),
+            Op::RequestPut(put(marker, bytes)),
+        ];
+        store.fits(&Request::Txn(txn(ops, Vec::new())))
+    };
+    assert!(fits("/a/d/1", "/a/d/", 20));
+    assert!(!fits("/a/d/1", "/a/d/", 100));
+    assert!(!fits("/a/d/1", "/a/e/", 20));
+    assert!(!fits("/a/d/missing", "/a/d/", 20));
 }

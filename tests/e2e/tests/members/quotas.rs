@@ -238,32 +238,32 @@ fn a_delete_that_does_not_fit_in_memory_is_refused_and_works_in_parts() -> Resul
             .lease()
             .lease_grant(LeaseGrantRequest { ttl: 3600, id: 1 })
             .await?;
-        for number in 0..300 {
+        let mut lease = 1;
+        for number in 0..330 {
             let key = format!("{number:03}{}", "x".repeat(200_000)).into();
-            client
-                .kv()
-                .put(PutRequest {
-                    key,
-                    lease: 1,
-                    ..PutRequest::default()
-                })
-                .await?;
+            let put = PutRequest {
+                key,
+                lease,
+                ..PutRequest::default()
+            };
+            if let refused @ Err(_) = client.kv().put(put).await {
+                check_refused(
+                    refused,
+                    &format!("{MEMORY_IS_FULL}: the lease has too many keys"),
+                )?;
+                lease = 0;
+            }
         }
+        ensure!(lease == 0, "the lease took more keys than can be deleted");
         let advice = format!("{MEMORY_IS_FULL}: delete at most");
-        let revoke = async || {
-            client
-                .lease()
-                .lease_revoke(LeaseRevokeRequest { id: 1 })
-                .await
-        };
-        check_refused(revoke().await, &advice)?;
         let all = ferroctl(&cluster, "del --from-key 0");
         ensure!(format!("{all:?}").contains(&advice), "{all:?}");
-        for part in ["0", "1"] {
-            delete(&client, part).await?;
-            compact(&cluster, true).await?;
-        }
-        revoke().await?;
+        delete(&client, "0").await?;
+        compact(&cluster, true).await?;
+        client
+            .lease()
+            .lease_revoke(LeaseRevokeRequest { id: 1 })
+            .await?;
         Ok(())
     })
 }

@@ -179,7 +179,8 @@ impl Tally {
     ) -> Result<(), Error> {
         // The last transaction may have had no answer.
         Ok(terminal.complain(format_args!(
-            "Stopped after at least {} of {}. To do the rest, repeat the command with {} as its moment.\n",
+            "Stopped after at least {} of {}. To do the rest, repeat the command with {} as its moment. \
+             If a quota is full, raise it: a compaction would remove that moment from the history.\n",
             self.written,
             keys(self.planned),
             moment.flags()

@@ -48,6 +48,10 @@ impl Engine {
                 &metrics.refused_by_memory_quota,
                 format!("etcdserver: memory quota exceeded: delete at most {deletable} keys at a time, and compact after each part"),
             ),
+            None if self.overfills_lease(&view, request) => (
+                &metrics.refused_by_memory_quota,
+                "etcdserver: memory quota exceeded: the lease has too many keys; use several leases".to_owned(),
+            ),
             None => return self.check_disk_for(&view, tombstones),
         };
         // Who may not write there learns nothing about the usage.

@@ -7,7 +7,9 @@ use ferrod_lease::{Lease, LeaseId};
 use ferrod_mvcc::{KeyRange, View};
 use ferrod_proto::Code;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
-use ferrod_proto::etcdserverpb::{DeleteRangeRequest, RequestOp, request_op};
+use ferrod_proto::etcdserverpb::{
+    DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, request_op,
+};
 use ferrod_requests::RequestError;
 
 use crate::engine::Engine;
@@ -88,6 +90,29 @@ impl Engine {
         }
     }
 
+    /// Whether a request attaches a key to a lease that could not end with more of them.
+    pub(super) fn overfills_lease(&self, view: &View, request: &Request) -> bool {
+        let memory = &self.quotas().memory;
+        let is_full = |lease: &Lease, key: &[u8]| {
+            let keys = lease.key_count() as u64;
+            // The length of this key is a cheap first guess.
+            !memory.lease_has_room(keys, keys * key.len() as u64)
+                && !memory.lease_has_room(keys, Tombstones::of_lease(lease).key_bytes)
+        };
+        let overfills = |put: &PutRequest| {
+            put.lease != 0
+                && (self.leases.read().get(LeaseId(put.lease)))
+                    .is_some_and(|lease| is_full(lease, &put.key))
+                && view.lease(&put.key) != put.lease
+        };
+        memory.may_have_full_lease(view)
+            && match request {
+                Request::Put(put) => overfills(put),
+                Request::Txn(txn) => has_put(txn, &overfills),
+                _ => false,
+            }
+    }
+
     pub(super) fn check_disk_for(
         &self,
         view: &View,
@@ -121,6 +146,17 @@ impl Engine {
         };
         Ok((spare.saturating_sub(kept) / 2).saturating_sub(self.views.unflushed_bytes() as u64))
     }
+}
+
+fn has_put(txn: &TxnRequest, matches: &impl Fn(&PutRequest) -> bool) -> bool {
+    txn.success
+        .iter()
+        .chain(&txn.failure)
+        .any(|op| match &op.request {
+            Some(request_op::Request::RequestPut(put)) => matches(put),
+            Some(request_op::Request::RequestTxn(nested)) => has_put(nested, matches),
+            _ => false,
+        })
 }
 
 fn range_of(delete: &DeleteRangeRequest) -> KeyRange<'_> {
