@@ -37,6 +37,8 @@ pub struct CallServices {
     pub(crate) refusals: Refusals,
     /// The permit to look at the children of a prefix.
     pub(crate) usage_permit: Arc<Semaphore>,
+    /// Further defragmentations wait for this, and not each on a thread.
+    pub(crate) defragmentation_permit: Arc<Semaphore>,
     /// Which revision the member had when.
     pub revision_times: RevisionTimes,
     /// Requests for a full backup in the bucket.
@@ -66,6 +68,7 @@ impl CallServices {
             queues,
             refusals: Refusals::default(),
             usage_permit: Arc::new(Semaphore::new(1)),
+            defragmentation_permit: Arc::new(Semaphore::new(1)),
             revision_times: RevisionTimes::default(),
             full_requests: FullRequests::default(),
         }

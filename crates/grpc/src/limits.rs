@@ -1,6 +1,7 @@
 //! What a client may take of a member's memory and time.
 
 pub(crate) mod connection;
+pub(crate) mod copy_room;
 pub(crate) mod long_reads;
 pub(crate) mod password_work;
 pub(crate) mod read_kind;

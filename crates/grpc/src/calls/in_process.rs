@@ -25,6 +25,7 @@ use super::pieces::Pieces;
 use super::reply::ReplyBody;
 use super::request_body::{FramedMessages, RequestBody};
 use crate::limits::connection::{ConnectionLimits, HeldPermits};
+use crate::limits::copy_room::CopyRoom;
 use crate::limits::unfinished::UnfinishedOfConnection;
 use crate::limits::unsent::{Headroom, UnsentResponse};
 use crate::worker::Worker;
@@ -223,6 +224,7 @@ pub struct ResponseMessages {
     /// What is left of the current frame. It counts as unsent until the next one is needed.
     rest: Pieces,
     received: BytesMut,
+    copies: Option<CopyRoom>,
 }
 
 impl ResponseMessages {
@@ -233,7 +235,16 @@ impl ResponseMessages {
             body: response.into_body(),
             rest: Pieces::default(),
             received: BytesMut::new(),
+            copies: None,
         })
+    }
+
+    /// Lets long messages wait for room in the budget of this client's large responses. This is for
+    /// events, which all watchers share until they are copied here and converted.
+    #[must_use]
+    pub fn counting_copies(self, client: &InProcessClient) -> ResponseMessages {
+        let copies = Some(CopyRoom::new(client.limits.unsent.clone()));
+        ResponseMessages { copies, ..self }
     }
 
     /// Returns the next encoded response without its prefix; `None` after the last one.
@@ -249,6 +260,10 @@ impl ResponseMessages {
         loop {
             if let Some(message) = self.take_message() {
                 return Poll::Ready(Ok(Some(message)));
+            }
+            if let Some(copies) = &mut self.copies {
+                let whole = framed_len(&self.received, usize::MAX).ok().flatten();
+                ready!(copies.poll_reserve(cx, whole.unwrap_or(self.rest.remaining())));
             }
             if self.rest.has_remaining() {
                 ready!(coop::poll_proceed(cx)).made_progress();
@@ -285,6 +300,10 @@ impl ResponseMessages {
     fn take_message(&mut self) -> Option<Bytes> {
         // Without a limit, nothing is refused.
         let framed = take_frame(&mut self.received, usize::MAX).ok()??;
+        if framed.len() > steps::LITTLE_BYTES && self.received.is_empty() {
+            // Otherwise each stream would keep the memory of its longest message.
+            self.received = BytesMut::new();
+        }
         Some(framed.slice(PREFIX_BYTES..))
     }
 }

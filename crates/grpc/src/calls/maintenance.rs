@@ -84,11 +84,13 @@ pub(super) async fn defragment(
     _request: DefragmentRequest,
 ) -> Result<DefragmentResponse, Status> {
     let engine = &call.worker.engine;
+    let permit = call.worker.services.defragmentation_permit.clone();
+    let permit = permit.acquire_owned().await;
     let stopped = call.worker.services.serving.stop_for_defragmentation();
     let of_thread = engine.clone();
     // This runs on the other thread, which finishes even if the client cancels the call.
     let done = off_thread(move || {
-        let _stopped = stopped;
+        let _held = (stopped, permit);
         ferrod_engine::database::defragment(&of_thread)
     });
     let done = done.await?;

@@ -110,7 +110,10 @@ impl GatewayCall {
             stream::iter([request]).boxed()
         };
         let headers = &self.metadata.headers;
-        let responses = self.client.stream(self.rpc, headers, requests).await;
+        let mut responses = self.client.stream(self.rpc, headers, requests).await;
+        if self.rpc == Rpc::Watch {
+            responses = responses.map(|events| events.counting_copies(&self.client));
+        }
         let deadline = self.metadata.timeout;
         let mut lines = JsonResponses::new(self.method, responses, refusal, deadline)
             .into_lines()

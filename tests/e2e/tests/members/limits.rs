@@ -75,7 +75,8 @@ fn large_requests_cost_little_more_than_their_size() {
 /// `e2e amplification` floods with all requests, also at ten times the size.
 #[test]
 fn ordinary_clients_are_served_beside_a_greedy_one() {
-    let only = ["Range .", "Put ."].map(|name| format!("x1 gRPC /etcdserverpb.KV/{name}"));
+    let only = ["KV/Range .", "Maintenance/Defragment"]
+        .map(|name| format!("x1 gRPC /etcdserverpb.{name}"));
     let options = ferrod_tests::amplification::Options {
         bytes: 0,
         only: only.into(),
