@@ -324,7 +324,17 @@ impl Recorder {
             digest.add(&[u8::from(member.is_learner)]);
         }
         if self.has_users {
-            digest.add(format!("{:?}", self.cluster.load().auth).as_bytes());
+            let auth = &self.cluster.load().auth;
+            let users: Vec<_> = auth
+                .user_names()
+                .map(|name| (name, auth.user(name)))
+                .collect();
+            let roles: Vec<_> = auth
+                .role_names()
+                .map(|name| (name, auth.role(name)))
+                .collect();
+            let content = (auth.is_enabled(), auth.revision(), users, roles);
+            digest.add(format!("{content:?}").as_bytes());
         }
         digest.0
     }
