@@ -5,8 +5,8 @@ use ferrod_mvcc::{Bucket, RecordKey};
 
 use super::Position;
 use super::format::{
-    self, CHECKSUM_BYTES, CHUNK_HEAD_BYTES, ChunkKind, Header, MAGIC, PACKED_VERSION,
-    PREAMBLE_BYTES, Totals, VERSION, bucket_place,
+    self, CHECKSUM_BYTES, CHUNK_HEAD_BYTES, COMPRESSED_VERSION, ChunkKind, Header, MAGIC,
+    PACKED_VERSION, PREAMBLE_BYTES, Totals, VERSION, bucket_place,
 };
 use crate::Error;
 
@@ -96,7 +96,9 @@ impl Decoder {
             let preamble = self.buffer.split_to(PREAMBLE_BYTES);
             let (magic, mut version) = preamble.split_at(MAGIC.len());
             self.version = version.get_u16_le();
-            if magic != MAGIC || !(VERSION..=PACKED_VERSION).contains(&self.version) {
+            if magic != MAGIC
+                || ![VERSION, COMPRESSED_VERSION, PACKED_VERSION].contains(&self.version)
+            {
                 return Err(Error::UnknownFormat {
                     known: PACKED_VERSION,
                 });

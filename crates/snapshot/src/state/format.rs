@@ -28,7 +28,8 @@
 //! ```
 //!
 //! In version 2, the values in the bucket of keys may be compressed, as in a database of format 2.
-//! In version 3 they may be compressed as in format 3, and the receiver may use that format.
+//! In version 4 they may be compressed as in format 3, and the receiver may use that format. No checksum
+//! covers the version, so any two versions differ in at least two bits.
 //!
 //! Rows are ordered by their bucket's position in `BUCKETS`, then by key, and each occurs once. The
 //! bucket of keys is last, so that a broken stream can continue at a revision. The digest is the
@@ -44,7 +45,7 @@ use crate::Error;
 pub(super) const MAGIC: &[u8; 8] = b"ferrodST";
 pub(super) const VERSION: u16 = 1;
 pub(super) const COMPRESSED_VERSION: u16 = 2;
-pub(super) const PACKED_VERSION: u16 = 3;
+pub(super) const PACKED_VERSION: u16 = 4;
 pub(super) const PREAMBLE_BYTES: usize = MAGIC.len() + 2;
 
 /// Bytes before and after the payload of a chunk.

@@ -304,9 +304,9 @@ fn a_state_that_is_there_is_not_received_again() {
 fn the_version_tells_what_the_receiver_must_know() {
     let (space, _flusher) =
         KeySpace::open(source(&[9001]), KeySpaceOptions::default(), &mut |_| {}).unwrap();
-    for version in 1..=3 {
+    for version in [1, 2, 4] {
         space.views().set_compression(version >= 2);
-        if version == 3 {
+        if version == 4 {
             space.views().allow_packed();
         }
         let sender = Sender::new(space.views().export(0).unwrap(), Bytes::new());
