@@ -243,7 +243,9 @@ impl Api for InnerCalls {
         Ok(granted.id)
     }
 
-    fn watch(&self, request: WatchCreateRequest) -> InnerWatch {
+    fn watch(&self, mut request: WatchCreateRequest) -> InnerWatch {
+        // The key may be a part of a long response, which the watch would keep in memory.
+        request.key = request.key.to_vec().into();
         InnerWatch {
             calls: self.clone(),
             request: WatchRequest {

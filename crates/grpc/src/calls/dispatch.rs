@@ -343,8 +343,7 @@ impl Call {
         A: Message,
         F: Future<Output = Result<A, Status>> + Send + 'c,
     {
-        let calls = InnerCalls::new(self);
-        self.unary(body, |_, request| serve(calls, request))
+        self.unary(body, |call, request| serve(InnerCalls::new(call), request))
     }
 
     async fn read<Q: Message + Default + Audited>(&self, body: RequestBody) -> Result<Q, Status> {

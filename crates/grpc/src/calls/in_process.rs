@@ -62,7 +62,7 @@ impl InProcessClient {
             worker: call.worker.clone(),
             limits: call.limits.clone(),
             common_name: call.credentials.common_name().cloned(),
-            held_bytes: 0,
+            held_bytes: call.options.held_bytes as usize + call.request_bytes().len(),
             kind: CallKind::Plain,
             listing: Weak::new(),
         }
