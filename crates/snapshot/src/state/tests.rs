@@ -315,3 +315,15 @@ fn the_version_tells_what_the_receiver_must_know() {
         receive(&bytes).unwrap();
     }
 }
+
+/// Continuous backups keep such streams.
+#[test]
+fn a_stored_stream_of_version_4_is_read() {
+    let path = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../tests/released/snapshot-stream-4"
+    );
+    let backend = Arc::new(receive(&std::fs::read(path).unwrap()).unwrap());
+    installed(&backend);
+    assert!(stream(&backend) == stream(&source(&[9001, 30_001, 3])));
+}
