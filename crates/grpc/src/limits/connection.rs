@@ -176,7 +176,7 @@ impl ConnectionLimits {
             ResponseRoom::Nothing
         } else if self.unsent.has_room(Headroom::Much) {
             ResponseRoom::Any
-        } else if self.unsent.has_room(Headroom::Little) {
+        } else if self.unsent.has_room(Headroom::OneValue) {
             ResponseRoom::OneValue
         } else {
             ResponseRoom::Small
@@ -188,7 +188,7 @@ impl ConnectionLimits {
         self.unsent_of_others.room(Headroom::Little).await;
         match room {
             ResponseRoom::Nothing | ResponseRoom::Small => {}
-            ResponseRoom::OneValue => self.unsent.room(Headroom::Little).await,
+            ResponseRoom::OneValue => self.unsent.room(Headroom::OneValue).await,
             ResponseRoom::Any => self.unsent.room(Headroom::Much).await,
         }
     }

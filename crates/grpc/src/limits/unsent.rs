@@ -79,6 +79,8 @@ pub enum Headroom {
     Much,
     /// About what the socket of a connection holds anyway. An idle connection always has that.
     Little,
+    /// The longest value. An idle connection has that until the member is far above its limit.
+    OneValue,
 }
 
 /// Counts something that waits, until this is dropped.
@@ -137,12 +139,18 @@ impl UnsentOfMember {
         self.bytes.load(Ordering::Relaxed) > self.bytes_max
     }
 
+    /// The limit for idle connections, of which there may be any number.
+    fn ceiling(&self) -> isize {
+        self.bytes_max.saturating_add(self.bytes_max / 2)
+    }
+
     /// Notes that the account of a connection has changed.
     fn change(&self, before: usize, after: usize) {
         let share = |bytes: usize| bytes.min(self.connection_bytes_max).cast_signed();
         let change = share(after) - share(before);
         let total = self.bytes.fetch_add(change, Ordering::Relaxed);
-        if (total + change..total).contains(&self.bytes_max) {
+        let freed = total + change..total;
+        if freed.contains(&self.bytes_max) || freed.contains(&self.ceiling()) {
             self.has_room_again.notify_waiters();
         }
     }
@@ -180,7 +188,14 @@ impl UnsentResponses {
     /// Whether the client may get another response.
     pub(crate) fn has_room(&self, room: Headroom) -> bool {
         let bytes = self.bytes();
-        let is_exempt = room == Headroom::Little && bytes < IDLE_BYTES_MAX;
+        let is_exempt = bytes < IDLE_BYTES_MAX
+            && match room {
+                Headroom::Little => true,
+                Headroom::OneValue => {
+                    self.of_member.bytes.load(Ordering::Relaxed) <= self.of_member.ceiling()
+                }
+                Headroom::Much => false,
+            };
         is_exempt || bytes < self.of_member.connection_bytes_max && !self.of_member.is_exceeded()
     }
 

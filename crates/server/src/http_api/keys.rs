@@ -300,6 +300,7 @@ impl V3Calls for KeyCalls {
         bytes: usize,
         conversion: impl FnOnce() -> R + Send + 'static,
     ) -> Result<R, CallError> {
+        let _while_converted = self.client.count_unsent(bytes);
         let converted = super::convert(bytes, conversion).await;
         converted.map_err(call_error)
     }

@@ -78,3 +78,16 @@ fn the_limit_grows_with_the_memory() {
     let _more = all[0].add(IDLE_BYTES_MAX);
     assert!(!all[0].has_room(Headroom::Much));
 }
+
+#[test]
+fn idle_connections_get_a_long_value_only_up_to_a_ceiling() {
+    let [a, b, c, d, idle] = connections();
+    let _huge = [&a, &b, &c].map(|account| account.add(BYTES_MAX));
+    assert!(idle.has_room(Headroom::OneValue));
+    let beyond = d.add(IDLE_BYTES_MAX);
+    assert!(idle.has_room(Headroom::Little));
+    let mut room = Box::pin(idle.room(Headroom::OneValue));
+    assert!((&mut room).now_or_never().is_none());
+    drop(beyond);
+    assert!((&mut room).now_or_never().is_some());
+}
