@@ -23,8 +23,8 @@ const RECORDING: [&str; 3] = [
 /// The arguments of each run of the benchmark.
 const TRAINING: [&str; 3] = [
     "kubernetes --only=cpu --runs=1 --seconds=20",
-    "kubernetes --only=cpu,list,save --traffic=1.38 --runs=1 --scale=0.1",
-    "--members=1,3 --only=put-many,put-one,put-json,get-serializable,keep-alive,watch --seconds=1 --scale=0.1",
+    "kubernetes --only=cpu,list --traffic=1.38 --runs=1 --scale=0.1",
+    "--members=1,3 --only=put-many,put-one,put-json,get-serializable,keep-alive,watch --seconds=1 --runs=1 --scale=0.1",
 ];
 
 /// Builds the server, trains it, and builds it again. `build` takes flags for the compiler, and
