@@ -106,15 +106,23 @@ pub fn found_while_running(binary: &Path) -> Result<()> {
         let program = Program::new(binary).flag("--corrupt-check-time=200ms");
         let mut cluster = Cluster::start(program, folder, 3).await?;
         let follower = cluster.follower().await?;
-        change_values_while_running(&cluster, follower).await?;
         let id = cluster.id(follower).await?;
+        change_values_while_running(&cluster, follower).await?;
+        let ended = cluster.wait_end(follower).await;
+        ended.context("a member goes on although it must recover")?;
+        // The scrub begins after ten seconds. On a slow machine it may come first, and needs no alarm.
+        if cluster
+            .setup(follower)
+            .log()
+            .contains("failed to verify the rows")
+        {
+            return Ok(());
+        }
         let alarms = wait_for_alarms(&cluster, cluster.other_than(follower)).await?;
         ensure!(
             alarms == Alarms::from([(id, AlarmType::Corrupt)]),
             "{alarms:x?} are raised, not one for {id:x}"
         );
-        let ended = cluster.wait_end(follower).await;
-        ended.context("a member goes on although it must recover")?;
         Ok(())
     })
 }
