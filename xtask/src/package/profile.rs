@@ -9,7 +9,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 
 use super::empty_folder;
-use crate::{bench, shell};
+use crate::shell;
 
 /// The benchmark kills its members, so their counters live in mapped files. Those cannot hold values,
 /// such as the targets of calls.
@@ -39,7 +39,7 @@ pub(super) fn build_trained(
     let counters = empty_folder(target.join("packages/counters"))?;
     let profile = target.join("packages/ferrod.profdata");
     build(&RECORDING)?;
-    shell::run(&mut bench::build(root, "ferrod-bench"))?;
+    shell::run(shell::cargo(root).args(["build", "--release", "--package=ferrod-bench"]))?;
     for args in TRAINING {
         let mut bench = Command::new(target.join("release/bench"));
         bench.args(args.split(' ')).arg("--peer=none");
