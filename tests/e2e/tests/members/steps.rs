@@ -95,14 +95,17 @@ fn long_responses_are_whole() {
                 ..PutRequest::default()
             })),
         };
-        let success = (0..KEYS).map(put).collect();
-        client
-            .kv()
-            .txn(TxnRequest {
-                success,
-                ..TxnRequest::default()
-            })
-            .await?;
+        // In a debug build, one transaction with all keys would take much of its timeout.
+        for first in (0..KEYS).step_by(KEYS / 10) {
+            let success = (first..first + KEYS / 10).map(put).collect();
+            client
+                .kv()
+                .txn(TxnRequest {
+                    success,
+                    ..TxnRequest::default()
+                })
+                .await?;
+        }
         let of_lease = client
             .lease()
             .lease_time_to_live(LeaseTimeToLiveRequest { id: 1, keys: true })
@@ -144,7 +147,7 @@ fn long_responses_are_whole() {
             .into_inner()
             .prev_kvs;
         ensure!(deleted.len() == KEYS);
-        for mut responses in [live, watch(3).await?] {
+        for mut responses in [live, watch(12).await?] {
             let events = responses.message().await?.context("no events")?.events;
             ensure!(events.iter().flat_map(|event| &event.prev_kv).eq(&deleted));
         }
