@@ -1,5 +1,5 @@
-//! `docs/guarantees.md` and `docs/testing.md` explain the IDs that tests cite in their `covers:`
-//! comments. The second page ends with a table of the files of these tests.
+//! `docs/guarantees.md` and `docs/internals/testing.md` explain the IDs that tests cite in their
+//! `covers:` comments. The second page ends with a table of the files of these tests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 pub(crate) const PAGE: &str = "docs/guarantees.md";
 
 /// The page for contributors.
-const TESTING: &str = "docs/testing.md";
+const TESTING: &str = "docs/internals/testing.md";
 
 /// The head of the table of files. All that follows it is generated.
 const FILES_HEAD: &str = "| ID | Tests |\n|---|---|\n";
@@ -166,9 +166,9 @@ mod tests {
         let expected = [
             "A-03 is cited by no test",
             "A-04 has a row without a meaning",
-            "A-01 has several rows, here or in docs/testing.md",
+            "A-01 has several rows, here or in docs/internals/testing.md",
             "A-05 is cited by no test",
-            "A-02 has no row, here or in docs/testing.md",
+            "A-02 has no row, here or in docs/internals/testing.md",
         ];
         assert_eq!(faults, expected);
     }

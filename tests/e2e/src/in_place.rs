@@ -43,6 +43,8 @@ pub enum InPlacePart {
 
 /// Runs the parts.
 ///
+/// covers: P-E-03
+///
 /// # Errors
 /// If a program is missing, or a member loses anything.
 pub fn run(options: &Options) -> Result<()> {

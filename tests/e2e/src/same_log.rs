@@ -43,6 +43,8 @@ const ROUND_MAX: usize = 5000;
 
 /// Runs the cases and the random requests, and prints how much was compared.
 ///
+/// covers: P-E-01
+///
 /// # Errors
 /// The first difference, or a member that has stopped.
 pub fn run(options: &Options) -> Result<()> {

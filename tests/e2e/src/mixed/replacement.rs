@@ -17,6 +17,8 @@ use crate::upgrade::wait_for_level;
 const RECEIVED: &str = "etcd_network_snapshot_receive_success";
 
 /// Each new member gets a snapshot, and leads for a while. The members that are removed lead, too.
+///
+/// covers: P-E-02
 pub(super) async fn there_and_back(programs: &Programs, folder: &Path) -> Result<()> {
     let programs = with_tls(programs, folder)?
         .flag("--snapshot-count=10")
