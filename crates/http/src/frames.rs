@@ -63,6 +63,8 @@ pub(super) struct Frames {
     headers: Headers,
     /// Pings since the last call of [`Frames::take_pings`].
     pings: u32,
+    /// Frames that were examined since the last call of [`Frames::take_count`].
+    count: u64,
     /// The highest number of a stream so far.
     last_stream: u32,
 }
@@ -144,6 +146,11 @@ impl Frames {
         std::mem::take(&mut self.pings)
     }
 
+    /// The number of frames since the last call.
+    pub(super) fn take_count(&mut self) -> u64 {
+        std::mem::take(&mut self.count)
+    }
+
     /// The frame that ends the connection because of too many pings.
     ///
     /// Source: gRPC, A8: clients recognize the error code with this text.
@@ -190,6 +197,7 @@ impl Frames {
         let Some(header) = FrameHeader::read(&self.received) else {
             return Scan::Part;
         };
+        self.count += 1;
         match header.kind {
             HEADERS => self.look_at_headers(header),
             DATA if header.len < SMALL_BYTES && header.flags & !END_STREAM == 0 => {

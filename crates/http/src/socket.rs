@@ -5,7 +5,8 @@
 //! the network stack. [`Socket`] buffers the writes, and [`FlushingConnection`] sends them after
 //! each poll of the connection.
 //!
-//! It also ends the connection if the client sends too many pings, for which hyper has no setting.
+//! It also limits the frames that are read in one poll, and ends the connection if the client sends too
+//! many pings. hyper has no setting for either.
 
 #[cfg_attr(target_os = "linux", path = "socket/packets.rs")]
 #[cfg_attr(not(target_os = "linux"), path = "socket/plain.rs")]
@@ -40,6 +41,9 @@ const DIRECT_BYTES_MIN: usize = 16 << 10;
 const TURN_BYTES: usize = 64 << 10;
 /// Number of operations after which tokio lets other tasks of a thread run.
 const TASK_BUDGET: usize = 128;
+/// After so many frames, a connection stops reading until the other tasks have run. Each frame may
+/// start or wake a task, and all other work of the thread would wait behind thousands of them.
+const FRAMES_PER_POLL: u64 = 64;
 /// Space for one read.
 const READ_BYTES: usize = 32 << 10;
 /// Limit of the memory that an idle connection keeps for later writes.
@@ -75,6 +79,8 @@ struct BufferedWriter {
     last_frame: Option<BytesMut>,
     /// Whether other connections and threads may run between its writes.
     lets_others_run: Arc<AtomicBool>,
+    /// Frames that were read in this poll of the connection.
+    frames_read: u64,
 }
 
 /// The connection to the client.
@@ -113,6 +119,7 @@ impl Socket {
             is_whole: true,
             last_frame: None,
             lets_others_run: Arc::default(),
+            frames_read: 0,
         };
         let buffer = WriteBuffer {
             shared: Arc::new(Mutex::new(buffered)),
@@ -207,6 +214,7 @@ impl<C: Future + Unpin> Future for FlushingConnection<C> {
     type Output = ConnectionEnd;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<ConnectionEnd> {
+        self.buffer.shared.lock().frames_read = 0;
         let polled = Pin::new(&mut self.connection).poll(cx);
         if self.buffer.is_ended(cx) {
             return Poll::Ready(ConnectionEnd::TooManyPings);
@@ -362,10 +370,14 @@ impl hyper::rt::Read for Socket {
         mut cursor: ReadBufCursor<'_>,
     ) -> Poll<io::Result<()>> {
         let Socket { frames, buffer, .. } = &mut *self;
+        let mut held = buffer.shared.lock();
+        if held.frames_read >= FRAMES_PER_POLL {
+            ready!(pin!(tokio::task::yield_now()).poll(cx));
+        }
         while !frames.pass_to(&mut cursor) {
             let received = frames.received();
             received.reserve(READ_BYTES);
-            match buffer.shared.lock().transport.poll_read(cx, received) {
+            match held.transport.poll_read(cx, received) {
                 Poll::Pending => {
                     frames.free_if_empty();
                     return Poll::Pending;
@@ -375,6 +387,8 @@ impl hyper::rt::Read for Socket {
                 Poll::Ready(read) => drop(read?),
             }
         }
+        held.frames_read += frames.take_count();
+        drop(held);
         self.check_pings();
         Poll::Ready(Ok(()))
     }

@@ -1,6 +1,7 @@
 //! Sends frames over a real socket that clients send and the HTTP/2 library alone would refuse.
 
 use std::convert::Infallible;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
 use http::Response;
@@ -62,6 +63,10 @@ const CONNECTIONS: ClientConnections = ClientConnections {
 /// Returns the kind of the first frame for `stream`, or of the frame that ended the connection, and
 /// the last data for that stream.
 fn answer_to(frames: &[u8], stream: u32) -> (u8, String) {
+    observed_answer_to(frames, stream, || {})
+}
+
+fn observed_answer_to(frames: &[u8], stream: u32, on_call: fn()) -> (u8, String) {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     runtime.enable_all().build().unwrap().block_on(async {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -69,7 +74,7 @@ fn answer_to(frames: &[u8], stream: u32) -> (u8, String) {
         let (client, server) =
             tokio::join!(tokio::net::TcpStream::connect(address), listener.accept());
         let (socket, buffer) = Socket::split(server.unwrap().0);
-        let answer = service_fn(async |request: Request<Incoming>| {
+        let length = async |request: Request<Incoming>| {
             // The rest is sent later, so that the server has read the first part before it arrives.
             tokio::task::yield_now().await;
             let len = request
@@ -78,10 +83,16 @@ fn answer_to(frames: &[u8], stream: u32) -> (u8, String) {
                 .await
                 .map_or(0, |body| body.to_bytes().len());
             Ok::<_, Infallible>(Response::new(Full::<Bytes>::from(len.to_string())))
+        };
+        let answer = service_fn(move |request| {
+            on_call();
+            length(request)
         });
-        let builder = CONNECTIONS.http();
-        let connection = std::pin::pin!(builder.serve_connection(socket, answer));
-        let served = FlushingConnection { connection, buffer };
+        let served = tokio::spawn(async move {
+            let builder = CONNECTIONS.http();
+            let connection = std::pin::pin!(builder.serve_connection(socket, answer));
+            FlushingConnection { connection, buffer }.await
+        });
         let (reader, mut writer) = client.unwrap().into_split();
         let talk = async {
             let preface = [
@@ -136,6 +147,19 @@ fn is_answered(headers: &[(&str, &str)]) {
         (HEADERS, "5".to_owned()),
         "{headers:?}"
     );
+}
+
+#[test]
+fn other_tasks_run_between_the_calls_that_arrive_together() {
+    let call = |stream| frame(HEADERS, END_HEADERS | END_STREAM, stream, &block(&POST));
+    let calls: Vec<u8> = (1..=9_999).step_by(2).flat_map(call).collect();
+    static MOST_TASKS: AtomicUsize = AtomicUsize::new(0);
+    let answer = observed_answer_to(&calls, 9_999, || {
+        let runtime = tokio::runtime::Handle::current().metrics();
+        MOST_TASKS.fetch_max(runtime.num_alive_tasks(), Relaxed);
+    });
+    assert_eq!(answer, (HEADERS, "0".to_owned()));
+    assert!(MOST_TASKS.load(Relaxed) < 1_500, "{MOST_TASKS:?}");
 }
 
 /// The authority may contain several addresses, which gRPC for C++, Python, Ruby and PHP sends, and
