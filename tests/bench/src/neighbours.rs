@@ -57,6 +57,8 @@ enum Row {
     SlowReaders,
     /// Puts of 4 KiB at twice the rate that can be served
     Overload,
+    /// The same with 8 MB/s between the members
+    OverloadLink,
 }
 
 /// Runs the benchmark and prints its table.

@@ -35,7 +35,7 @@ pub(super) async fn measure_row(row: Row, side: &Side, options: &Options) -> Res
         repeats: 1,
     };
     let mut target = Target::prepare(Program::new(&side.binary).flag(QUOTA), &side.folder(), size)?;
-    let is_slow = matches!(row, Row::SlowLink | Row::Deadline);
+    let is_slow = matches!(row, Row::SlowLink | Row::Deadline | Row::OverloadLink);
     let _links = is_slow.then(|| slow_links(&mut target)).transpose()?;
     target.cluster.start_all().await?;
     let keys = fill(row, &target).await?;
@@ -96,7 +96,7 @@ async fn run(row: Row, target: &Target, greedy: &Greedy) -> Result<Vec<Measure>>
         Row::Restart => return beside_once(greedy, length, greedy.restart()).await,
         Row::Delete => return beside_once(greedy, length, greedy.delete()).await,
         Row::Deadline => return deadline(target, greedy, length).await,
-        Row::Overload => return overload(target, greedy, length).await,
+        Row::Overload | Row::OverloadLink => return overload(target, greedy, length).await,
         Row::Lists => beside(greedy, length, meter, greedy.lists(meter)).await,
         Row::Sorts => beside(greedy, length, meter, greedy.sorts(300, meter)).await,
         Row::PodSorts => beside(greedy, length, meter, greedy.sorts(8, meter)).await,
