@@ -9,9 +9,6 @@ export ETCDCTL_COMMAND_TIMEOUT=60s ETCDCTL_DIAL_TIMEOUT=60s
 elsewhere 'cargo install' 'cargo xtask nightly install'
 elsewhere 'apt install' 'cargo xtask nightly packages'
 elsewhere 'docker load' 'the page says that it was never run'
-elsewhere 'helm install' 'the page says that it was never run as printed'
-elsewhere 'helm upgrade' 'the page says that it was never run as printed'
-elsewhere 'kubectl apply' 'the page says that it was never run as printed'
 
 block ferrod 2>log &
 await ferroctl endpoint health
