@@ -74,7 +74,7 @@ block 'snapshot save'
 ferroctl snapshot status /var/backups/before-upgrade.db
 for host in 1 2 3; do
   on "$host"
-  block 'echo ETCD_MAX_CLUSTER_LEVEL'
+  LEVEL=1 block 'echo ETCD_MAX_CLUSTER_LEVEL'
 done
 upgrade
 has_level 1
@@ -98,5 +98,3 @@ for host in 1 2 3; do
   prints "\"Count\" : $writes" ferroctl --endpoints="https://10.0.0.$host:2379" get key --prefix --write-out=fields
   await grep 'raised the cluster level' "$SCRATCH/machines/$host/journal"
 done
-
-elsewhere 'helm upgrade' 'the page says that it was never run'
