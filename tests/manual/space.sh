@@ -20,6 +20,10 @@ prints 'etcdserver: mvcc: database space exceeded' cat written
 prints NOSPACE ferroctl alarm list
 prints key ferroctl get key --keys-only
 
+block 'grep DBSize' >output
+prints '"DBSizeInUse"' cat output
+prints '"DBSizeQuota" : 4000000' cat output
+
 block 'ferroctl usage /'
 block 'ferroctl usage --callers'
 prints 127.0.0.1 ferroctl usage --callers
@@ -33,4 +37,4 @@ before=$(status DBSize)
 unset ETCDCTL_COMMAND_TIMEOUT
 block 'ferroctl defrag'
 after=$(status DBSize)
-((after < before)) || fail "the database has $after bytes, and had $before"
+((after < before / 2)) || fail "the database has $after bytes, and had $before"
