@@ -296,7 +296,7 @@ fn needs_login(status: &Status) -> bool {
 }
 
 /// Whether an etcd could come to differ from all other members, also from other etcds, if it
-/// received this transaction. `docs/transactions.md` explains both cases.
+/// received this transaction. `docs/limits.md` explains both cases.
 fn harms_etcd(txn: &TxnRequest, mixed: &Mixed) -> bool {
     let mut ops = txn.success.iter().chain(&txn.failure);
     let has_range = ops.any(|op| matches!(op.request, Some(Request::RequestRange(_))));
