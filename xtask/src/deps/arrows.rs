@@ -36,15 +36,15 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("http", &["config", "env", "logging", "metrics", "tls"]),
     ("keys", &["proto"]),
     (
+        "recovery",
+        &["datadir", "logging", "mvcc", "proto", "raftlog", "store"],
+    ),
+    (
         "replica",
         &[
             "env", "auth", "gotext", "lease", "logging", "metrics", "mvcc", "node", "proto",
-            "store", "watch",
+            "recovery", "store", "watch",
         ],
-    ),
-    (
-        "recovery",
-        &["datadir", "logging", "mvcc", "proto", "raftlog", "store"],
     ),
     ("requests", &["logging", "mvcc", "node", "proto"]),
     ("framing", &["logging"]),
