@@ -135,6 +135,8 @@ impl NodeConfig {
         let config = raft::Config {
             id: self.member.0,
             election_tick: self.election_ticks as usize,
+            // The core chooses the timeouts. The last third is for members that avoid leading.
+            max_election_tick: 3 * self.election_ticks as usize,
             heartbeat_tick: self.heartbeat_ticks as usize,
             applied,
             max_size_per_msg: self.limits.message_bytes_max,

@@ -16,6 +16,7 @@ mod in_flight;
 mod jitter;
 mod liveness;
 mod logger;
+mod mandate;
 mod mem_log;
 mod proposal_queue;
 mod propose;
@@ -44,6 +45,7 @@ use self::etcd_peers::EtcdPeers;
 use self::forwarded::ForwardedBatches;
 use self::in_flight::InFlight;
 use self::liveness::LastHeard;
+pub use self::mandate::Mandate;
 use self::mem_log::MemLog;
 use self::proposal_queue::ProposalQueue;
 use self::reads::Reads;
@@ -86,6 +88,8 @@ pub struct Core {
     /// The end of the log when the last of them came into force. Up to this index, another voter
     /// may have acknowledged entries that are not applied here.
     log_end_at_conf_change: LogIndex,
+    /// Members that campaign last and inherit the leadership last.
+    avoided: Vec<MemberId>,
     campaigns: u64,
     ticks: u64,
     /// Whether the state machine makes no progress.
@@ -163,6 +167,7 @@ impl Core {
             removed: BTreeSet::new(),
             conf_index: from.applied,
             log_end_at_conf_change: LogIndex::ZERO,
+            avoided: Vec::new(),
             campaigns: 0,
             ticks: 0,
             stalled: false,

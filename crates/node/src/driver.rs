@@ -192,11 +192,23 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
 
     fn handle_event(&mut self, event: NodeEvent, now: Duration) -> Result<(), Error> {
         match event {
-            NodeEvent::Propose(proposal) if self.stopping => {
+            NodeEvent::Propose(proposal) | NodeEvent::ProposeUnder(_, proposal)
+                if self.stopping =>
+            {
                 self.observer
                     .dropped(vec![proposal.id], DropReason::Stopped);
             }
             NodeEvent::Propose(proposal) => self.proposals.push_back(proposal),
+            NodeEvent::ProposeUnder(_, change) if self.status.is_blocked() => {
+                self.observer.dropped(vec![change.id], DropReason::NoSpace);
+            }
+            NodeEvent::ProposeUnder(mandate, change) => {
+                self.core.propose_under(mandate, change, &mut self.actions);
+            }
+            NodeEvent::TransferUnder(mandate, to) => {
+                self.core.transfer_under(mandate, to, &mut self.actions);
+            }
+            NodeEvent::AvoidLeaders(members) => self.core.avoid_leaders(members),
             NodeEvent::Withdraw(id) => drop(self.withdrawn.insert(id)),
             NodeEvent::Reachable(peer) => self.core.reachable(peer, &mut self.actions),
             NodeEvent::EtcdPeer(peer, is_etcd) => self.core.set_etcd_peer(peer, is_etcd),
@@ -447,8 +459,11 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
         self.status
             .set_skips_read_index(self.core.skips_read_index());
         self.status.set_recovering(self.core.is_recovering());
-        self.status
-            .set_log(self.core.committed(), self.core.last_index());
+        self.status.set_log(
+            self.core.committed(),
+            self.core.last_index(),
+            self.core.last_term(),
+        );
     }
 
     /// Reports how long the entries of this member take while it leads others.

@@ -4,11 +4,12 @@
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, OnceLock, Weak};
 
+use crate::core::Mandate;
 use crate::queue::{Disconnected, QueueSender};
 use crate::status::SharedStatus;
 use crate::{
     BoxError, DropReason, Error, Input, LogIndex, MemberId, PeerMessage, ProgressCallback,
-    Proposal, ProposalId, ReadFailure, SnapshotMeta, Status,
+    Proposal, ProposalId, ReadFailure, SnapshotMeta, Status, Term,
 };
 
 /// Access to a running member from any thread. Cheap to clone.
@@ -110,6 +111,35 @@ impl NodeHandle {
     /// member leads and `member` is a voter; given up after an election timeout.
     pub fn transfer_leader(&self, member: MemberId) {
         self.input(Input::TransferLeader(Some(member)));
+    }
+
+    /// As [`NodeHandle::propose`], for a change of the membership that is dropped if the mandate has lapsed.
+    ///
+    /// # Errors
+    /// [`DropReason::Stopped`].
+    #[doc(hidden)]
+    pub fn propose_under(&self, mandate: Mandate, change: Proposal) -> Result<(), DropReason> {
+        let sent = self.events.send(NodeEvent::ProposeUnder(mandate, change));
+        sent.map_err(|_| DropReason::Stopped)
+    }
+
+    /// As [`NodeHandle::transfer_leader`], unless the mandate has lapsed.
+    #[doc(hidden)]
+    pub fn transfer_under(&self, mandate: Mandate, member: MemberId) {
+        self.send(NodeEvent::TransferUnder(mandate, member));
+    }
+
+    /// These members campaign last and inherit the leadership last, from now on.
+    #[doc(hidden)]
+    pub fn avoid_leaders(&self, members: Vec<MemberId>) {
+        self.send(NodeEvent::AvoidLeaders(members));
+    }
+
+    /// The term of the last entry of the log, a moment ago.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn last_term(&self) -> Term {
+        self.status.last_term()
     }
 
     /// Shortens the election timeout by this many ticks, if no leader is known. For a member that
@@ -257,6 +287,9 @@ impl EventSender {
 /// An event of the node thread.
 pub(crate) enum NodeEvent {
     Propose(Proposal),
+    ProposeUnder(Mandate, Proposal),
+    TransferUnder(Mandate, MemberId),
+    AvoidLeaders(Vec<MemberId>),
     Withdraw(ProposalId),
     Reachable(MemberId),
     EtcdPeer(MemberId, bool),

@@ -77,7 +77,7 @@ impl<S: StateMachine, T: Transport> Executor<S, T> {
         let core = Core::new(config, recovered, &from)?;
         let status = Arc::new(SharedStatus::default());
         status.set_applied(from.applied);
-        status.set_log(core.committed(), core.last_index());
+        status.set_log(core.committed(), core.last_index(), core.last_term());
         status.set_soft(core.soft_state());
         status.set_recovering(core.is_recovering());
 

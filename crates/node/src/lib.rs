@@ -90,5 +90,6 @@ pub use status::{Progress, ProgressCallback, Status};
 /// What only connects the crates of ferrod. Any release may change it.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::core::Mandate;
     pub use crate::machine::Monitor;
 }

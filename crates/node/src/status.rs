@@ -51,6 +51,7 @@ pub(crate) struct SharedStatus {
     committed: AtomicU64,
     applied: AtomicU64,
     last: AtomicU64,
+    last_term: AtomicU64,
     /// Cleared before any message is sent that allows another member to lead.
     skips_read_index: AtomicBool,
     full: AtomicBool,
@@ -98,9 +99,14 @@ impl SharedStatus {
         self.term.store(soft.term.0, Ordering::Release);
     }
 
-    pub(crate) fn set_log(&self, committed: LogIndex, last: LogIndex) {
+    pub(crate) fn set_log(&self, committed: LogIndex, last: LogIndex, last_term: Term) {
         self.committed.store(committed.0, Ordering::Release);
         self.last.store(last.0, Ordering::Release);
+        self.last_term.store(last_term.0, Ordering::Release);
+    }
+
+    pub(crate) fn last_term(&self) -> Term {
+        Term(self.last_term.load(Ordering::Acquire))
     }
 
     pub(crate) fn committed(&self) -> LogIndex {

@@ -114,6 +114,18 @@ impl Core {
             && self.apply_queue.last_change().0 <= log.applied
     }
 
+    /// These members campaign last and inherit the leadership last, from now on. They stay electable,
+    /// because one of them may be alone with the newest log.
+    #[doc(hidden)]
+    pub fn avoid_leaders(&mut self, members: Vec<MemberId>) {
+        self.avoided = members;
+        self.set_timeout();
+    }
+
+    fn is_preferred(&self, member: MemberId) -> bool {
+        !self.avoided.contains(&member)
+    }
+
     /// Overwrites the timeout that raft-rs may just have drawn.
     pub(super) fn set_timeout(&mut self) {
         let NodeConfig {
@@ -122,10 +134,15 @@ impl Core {
             election_ticks,
             ..
         } = self.config;
+        let delay = if self.is_preferred(member) {
+            0
+        } else {
+            election_ticks as usize
+        };
         let raft = &mut self.raft.raft;
         let timeout =
             jitter::election_timeout(seed, member.0, raft.term, self.campaigns, election_ticks);
-        raft.set_randomized_election_timeout(timeout);
+        raft.set_randomized_election_timeout(timeout + delay);
     }
 
     pub(super) fn try_pending_campaign(&mut self) {
@@ -211,7 +228,9 @@ impl Core {
             let others = self.conf_state.voters.iter();
             let others = others.filter(|other| ![member, peer].contains(other));
             let others = others.map(|other| other.0);
-            let permille = jitter::first_campaign_delay(seed, member.0, first.term, others);
+            let is_avoided = |id| !self.is_preferred(MemberId(id));
+            let permille =
+                jitter::first_campaign_delay(seed, member.0, first.term, others, is_avoided);
             self.schedule_fast_election(first, permille, actions);
         }
     }
@@ -270,7 +289,8 @@ impl Core {
         }
     }
 
-    /// Considers the other voters that were active recently, and prefers those that still answer.
+    /// Considers the other voters that were active recently, and prefers those that still answer,
+    /// then those that do not avoid leading.
     fn voter_with_longest_log(&self) -> Option<MemberId> {
         let is_other = |member: &MemberId| *member != self.config.member;
         let others = self.conf_state.voters.iter().copied().filter(is_other);
@@ -278,7 +298,12 @@ impl Core {
             let progress = self.raft.raft.prs().get(member.0)?;
             let liveness = self.liveness(member);
             let is_active = progress.recent_active && liveness != Liveness::Dead;
-            is_active.then_some((liveness, progress.matched, member))
+            is_active.then_some((
+                liveness,
+                self.is_preferred(member),
+                progress.matched,
+                member,
+            ))
         });
         candidates.max().map(|(.., member)| member)
     }
@@ -316,10 +341,11 @@ impl Core {
         };
         let mut messages: Vec<_> = others.iter().map(heartbeat).collect();
         let votes = |(id, _): &&(u64, u64)| self.conf_state.voters.contains(&MemberId(*id));
-        let heir = others
-            .iter()
-            .filter(votes)
-            .max_by_key(|(id, matched)| (self.liveness(MemberId(*id)), *matched));
+        let heir = others.iter().filter(votes).max_by_key(|(id, matched)| {
+            // This leader sends no more entries, so the log counts before the preference.
+            let id = MemberId(*id);
+            (self.liveness(id), *matched, self.is_preferred(id))
+        });
         messages.extend(heir.map(|(id, _)| message(*id, PeerBody::TimeoutNow)));
         if !messages.is_empty() {
             actions.push(Action::Send(messages.clone()));

@@ -26,10 +26,11 @@ pub(super) fn first_campaign_delay(
     member: u64,
     term: u64,
     others: impl Iterator<Item = u64>,
+    is_avoided: impl Fn(u64) -> bool,
 ) -> u32 {
     // The seed is not used here, because it differs between members. The order differs between
     // terms, because the first member may be the slowest.
-    let place = |member| hash(term, [member, 0, 0]);
+    let place = |member| (is_avoided(member), hash(term, [member, 0, 0]));
     let before = others.filter(|other| place(*other) < place(member));
     let turn = u32::try_from(before.count()).unwrap_or(u32::MAX).min(3);
     // The other members must also have noticed that the leader is gone.
@@ -81,7 +82,10 @@ mod tests {
         for term in 0..100 {
             let delay = |member| {
                 let others = (1..=4).filter(|other| *other != member);
-                (first_campaign_delay(member, member, term, others), member)
+                (
+                    first_campaign_delay(member, member, term, others, |_| false),
+                    member,
+                )
             };
             let mut delays = [1, 2, 3, 4].map(delay);
             delays.sort_unstable();

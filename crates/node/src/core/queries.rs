@@ -4,7 +4,7 @@ use ferrod_env::{Mutant, mutated};
 use raft::StateRole;
 
 use super::Core;
-use crate::{ConfState, LogIndex, MemberId, Progress, SoftState};
+use crate::{ConfState, LogIndex, MemberId, Progress, SoftState, Term};
 
 impl Core {
     pub(super) fn leads(&self) -> bool {
@@ -33,6 +33,14 @@ impl Core {
     #[must_use]
     pub fn last_index(&self) -> LogIndex {
         LogIndex(self.raft.raft.raft_log.last_index())
+    }
+
+    /// The term of the entry at [`Core::last_index`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn last_term(&self) -> Term {
+        let log = &self.raft.raft.raft_log;
+        Term(log.term(log.last_index()).unwrap_or_default())
     }
 
     /// The membership in force.

@@ -10,6 +10,7 @@ use bytes::Bytes;
 
 use super::rig::{Rig, voter};
 use super::{render, say};
+use crate::core::Mandate;
 use crate::{Action, ConfChange, ConfChangeKind, Input, MemberId, Proposal, ProposalId, ReadId};
 
 ///
@@ -144,6 +145,28 @@ fn execute(rig: &mut Rig, command: &str) -> Vec<String> {
             let mut actions = Vec::new();
             let core = rig.member(id).core_mut();
             core.reachable(MemberId(numbers[1]), &mut actions);
+            actions.iter().for_each(|action| rig.carry_out(id, action));
+            return show(id, &actions);
+        }
+        // avoid MEMBERS..: all members learn that these avoid leading.
+        "avoid" => {
+            let avoided: Vec<_> = numbers.iter().copied().map(MemberId).collect();
+            let cores = rig
+                .members
+                .values_mut()
+                .filter_map(|member| member.core.as_mut());
+            cores.for_each(|core| core.avoid_leaders(avoided.clone()));
+        }
+        // under MEMBER TERM APPLIED add|transfer OTHER: with this mandate.
+        "under" => {
+            let mandate = Mandate::new(crate::Term(numbers[1]), crate::LogIndex(numbers[2]));
+            let (core, mut actions) = (rig.member(id).core_mut(), Vec::new());
+            if words[4] == "transfer" {
+                core.transfer_under(mandate, MemberId(numbers[3]), &mut actions);
+            } else {
+                let change = Proposal::conf_change(ProposalId(1), &voter(numbers[3]));
+                core.propose_under(mandate, change, &mut actions);
+            }
             actions.iter().for_each(|action| rig.carry_out(id, action));
             return show(id, &actions);
         }
