@@ -10,6 +10,7 @@ mod programs;
 mod proposals;
 mod quota;
 mod recovering_peers;
+mod steps;
 mod ttls;
 mod withdrawal;
 mod written_keys;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ferrod_auth::AuthInfo;
+use ferrod_node::internal::Mandate;
 use ferrod_node::{DropReason, MemberId, Progress, Proposal, ProposalId, Role};
 use ferrod_proto::ApiError;
 use ferrod_proto::peer::{PeerResponse, PromoteRequest, PromoteResponse, peer_response};
@@ -60,32 +61,41 @@ impl Engine {
             let cluster = self.cluster.load();
             cluster.auth.requester(by).check_root().map_err(api_error)?;
             let change = hazards::check_change(change, &cluster.members, has_only_ferrods)?;
-            let id = self.ids.next();
-            let entry = to_conf_change(id, &change);
-            let mut wait = self.conf_changes.begin(id);
-            let proposal = Proposal::conf_change(ProposalId(id), &entry);
-            if self.node.propose(proposal).is_err() {
-                return Err(ApiError::Stopped.into());
-            }
-            let withdrawal = Withdrawal {
-                node: &self.node,
-                id: ProposalId(id),
-            };
-            let outcome = wait.ending().await;
-            withdrawal.cancel();
-            return match outcome {
-                Some(ConfChangeOutcome::Applied(result)) => result.map_err(RequestError::Api),
+            return match self.propose_change_once(&change, None).await? {
+                ConfChangeOutcome::Applied(result) => result.map_err(RequestError::Api),
                 // This change is not in the log and never will be, so it can be proposed again.
-                Some(ConfChangeOutcome::Dropped(DropReason::TermEnded)) => continue,
-                Some(ConfChangeOutcome::Dropped(DropReason::NoLeader)) => {
+                ConfChangeOutcome::Dropped(DropReason::TermEnded) => continue,
+                ConfChangeOutcome::Dropped(DropReason::NoLeader) => {
                     tokio::time::sleep(NO_LEADER_PAUSE).await;
                     continue;
                 }
-                Some(ConfChangeOutcome::Dropped(reason)) => Err(reason.into()),
-                Some(ConfChangeOutcome::Unknown) => Err(ApiError::TimeoutLeaderFailure.into()),
-                None => Err(ApiError::Stopped.into()),
+                ConfChangeOutcome::Dropped(reason) => Err(reason.into()),
+                ConfChangeOutcome::Unknown => Err(ApiError::TimeoutLeaderFailure.into()),
             };
         }
+    }
+
+    /// Proposes a checked change, and withdraws it if the caller gives up.
+    pub(super) async fn propose_change_once(
+        &self,
+        change: &MemberChange,
+        mandate: Option<Mandate>,
+    ) -> Result<ConfChangeOutcome, ApiError> {
+        let id = self.ids.next();
+        let mut wait = self.conf_changes.begin(id);
+        let proposal = Proposal::conf_change(ProposalId(id), &to_conf_change(id, change));
+        let proposed = match mandate {
+            Some(mandate) => self.node.propose_under(mandate, proposal),
+            None => self.node.propose(proposal),
+        };
+        proposed.map_err(|_| ApiError::Stopped)?;
+        let withdrawal = Withdrawal {
+            node: &self.node,
+            id: ProposalId(id),
+        };
+        let outcome = wait.ending().await;
+        withdrawal.cancel();
+        outcome.ok_or(ApiError::Stopped)
     }
 
     /// Runs a strict check of a membership change, if these checks are enabled.
