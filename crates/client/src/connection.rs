@@ -1,5 +1,6 @@
 //! One connection to one endpoint.
 
+use std::path::Path;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -151,16 +152,32 @@ impl Dialer {
         Ok(open_tunnel(stream, uri, proxy).await?)
     }
 
-    #[cfg(unix)]
-    async fn dial_unix(&self, path: &std::path::Path) -> Result<Connection, BoxError> {
-        let stream = timeout(self.connect_timeout, tokio::net::UnixStream::connect(path)).await??;
+    async fn dial_unix(&self, path: &Path) -> Result<Connection, BoxError> {
+        let stream = self.connect_unix(path).await?;
         let local = Uri::from_static("http://localhost");
         self.open(stream, "localhost", &local).await
     }
 
+    #[cfg(unix)]
+    async fn connect_unix(&self, path: &Path) -> Result<Box<dyn AsyncReadWrite>, BoxError> {
+        let stream = timeout(self.connect_timeout, tokio::net::UnixStream::connect(path)).await??;
+        Ok(Box::new(stream))
+    }
+
     #[cfg(not(unix))]
-    async fn dial_unix(&self, _: &std::path::Path) -> Result<Connection, BoxError> {
+    async fn connect_unix(&self, _: &Path) -> Result<Box<dyn AsyncReadWrite>, BoxError> {
         Err("there are no unix sockets here".into())
+    }
+
+    /// Only connects, for another protocol. Also returns the name of the host.
+    pub(crate) async fn socket(&self) -> Result<(Box<dyn AsyncReadWrite>, &str), BoxError> {
+        match &self.address {
+            EndpointAddress::Tcp(uri) => Ok((
+                Box::new(self.connect_tcp(uri).await?),
+                uri.host().unwrap_or_default(),
+            )),
+            EndpointAddress::Unix(path) => Ok((self.connect_unix(path).await?, "localhost")),
+        }
     }
 
     /// Encrypts the connection if it must be, and begins with HTTP/2.
@@ -213,7 +230,7 @@ fn with_https(origin: &Uri) -> Result<Uri, http::Error> {
 }
 
 /// The text of the error that caused the others.
-fn innermost(error: &dyn std::error::Error) -> String {
+pub(crate) fn innermost(error: &dyn std::error::Error) -> String {
     match error.source() {
         Some(source) => innermost(source),
         None => error.to_string(),

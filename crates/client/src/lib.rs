@@ -45,6 +45,7 @@ mod retry;
 mod auth;
 mod client;
 mod cluster;
+mod encoded;
 mod forward;
 mod kv;
 mod lease;
@@ -79,6 +80,13 @@ pub use watch::{WatchHandle, Watcher, cancel_cause, is_progress_notification};
 
 #[cfg(test)]
 mod tests;
+
+/// What only ferroctl needs. It may change with any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::encoded::{call_encoded, stream_encoded};
+    pub use crate::page::{PageError, fetch_page};
+}
 
 /// Certificates for [`Config::tls`].
 pub mod tls {

@@ -3,18 +3,18 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use ferrod_tls::{ClientTls, describe_chain};
 use http::header::HOST;
 use http::{Request, StatusCode};
 use http_body_util::{BodyExt, Empty, Limited};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tonic::Code;
 
-use crate::connection::AsyncReadWrite;
-use crate::endpoint::{Endpoint, EndpointAddress};
+use crate::connection::{AsyncReadWrite, Dialer, innermost};
+use crate::endpoint::Endpoint;
 use crate::pool::tls;
 use crate::{Config, Error};
 
@@ -24,6 +24,23 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
+/// Why there is no response.
+#[derive(Debug, thiserror::Error)]
+pub enum PageError {
+    /// The configuration cannot be used.
+    #[error(transparent)]
+    Config(#[from] Error),
+    /// Nothing accepts the connection.
+    #[error("{0}")]
+    Unreachable(String),
+    /// TLS or HTTP has failed, perhaps because the port serves only gRPC.
+    #[error("{0}")]
+    Protocol(String),
+    /// The call timeout has passed.
+    #[error("the member does not answer")]
+    Timeout,
+}
+
 /// Reads an HTTP page, such as `/metrics`, of the member at the first endpoint of the
 /// configuration.
 ///
@@ -32,31 +49,48 @@ type BoxError = Box<dyn std::error::Error + Send + Sync>;
 /// # Errors
 /// If the member cannot be reached, or has no such page.
 pub async fn read_page(config: &Config, path: &str) -> Result<String, Error> {
-    let endpoint = config.endpoints.first().ok_or(Error::NoEndpoint)?;
-    let endpoint = Endpoint::parse(endpoint)?;
-    let limit = config.call_timeout.unwrap_or(TIMEOUT);
-    let read = timeout(limit, try_to_read(&endpoint, config, path)).await;
-    let unavailable = |text| Error::Status {
+    let text = match fetch_page(config, path).await {
+        Ok((StatusCode::OK, page)) => return Ok(page),
+        Ok((status, _)) => format!("{path}: {status}"),
+        Err(PageError::Config(error)) => return Err(error),
+        Err(error) => error.to_string(),
+    };
+    Err(Error::Status {
         code: Code::Unavailable,
         text,
-    };
-    let read = read.map_err(|_| unavailable("the member does not answer".to_owned()))?;
-    read.map_err(|error| unavailable(ferrod_tls::describe_chain(&*error)))
+    })
 }
 
-async fn try_to_read(endpoint: &Endpoint, config: &Config, path: &str) -> Result<String, BoxError> {
-    let tls = tls(endpoint, config)?;
-    let EndpointAddress::Tcp(uri) = endpoint.address() else {
-        return Err("pages cannot be read from unix sockets".into());
+/// As [`read_page`], but returns a response of any status.
+///
+/// # Errors
+/// If there is none.
+pub async fn fetch_page(config: &Config, path: &str) -> Result<(StatusCode, String), PageError> {
+    let endpoint = Endpoint::parse(config.endpoints.first().ok_or(Error::NoEndpoint)?)?;
+    let (tls, dialer) = (
+        tls(&endpoint, config)?,
+        Dialer::new(&endpoint, config, None),
+    );
+    let fetch = async {
+        let (stream, host) = dialer
+            .socket()
+            .await
+            .map_err(|error| PageError::Unreachable(innermost(&*error)))?;
+        let response = request_over(tls, stream, host, path).await;
+        response.map_err(|error| PageError::Protocol(describe_chain(&*error)))
     };
-    let host = uri.host().unwrap_or_default();
-    let bare = host.trim_start_matches('[').trim_end_matches(']');
-    let port = uri
-        .port_u16()
-        .unwrap_or(if tls.is_some() { 443 } else { 80 });
-    let stream = TcpStream::connect((bare, port)).await?;
+    let fetched = timeout(config.call_timeout.unwrap_or(TIMEOUT), fetch).await;
+    fetched.map_err(|_| PageError::Timeout)?
+}
+
+async fn request_over(
+    tls: Option<ClientTls>,
+    stream: Box<dyn AsyncReadWrite>,
+    host: &str,
+    path: &str,
+) -> Result<(StatusCode, String), BoxError> {
     let Some(tls) = tls else {
-        return request(Box::new(stream), host, path).await;
+        return request(stream, host, path).await;
     };
     // Calls use HTTP/2, which would be too much for one page.
     let mut settings = (*tls.config()).clone();
@@ -70,18 +104,15 @@ async fn request(
     stream: Box<dyn AsyncReadWrite>,
     host: &str,
     path: &str,
-) -> Result<String, BoxError> {
+) -> Result<(StatusCode, String), BoxError> {
     let connecting = http1::handshake::<_, Empty<Bytes>>(TokioIo::new(stream));
     let (mut sender, connection) = connecting.await?;
     // The task ends with the sender, which also reports its errors.
     tokio::spawn(connection);
     let request = Request::get(path).header(HOST, host).body(Empty::new())?;
     let (parts, body) = sender.send_request(request).await?.into_parts();
-    if parts.status != StatusCode::OK {
-        return Err(format!("{path}: {}", parts.status).into());
-    }
     let body = Limited::new(body, BYTES_MAX).collect().await?.to_bytes();
-    Ok(String::from_utf8_lossy(&body).into_owned())
+    Ok((parts.status, String::from_utf8_lossy(&body).into_owned()))
 }
 
 #[cfg(test)]
