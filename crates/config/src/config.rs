@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::members_file::MembersFile;
 use crate::{
     AuditLogConfig, AutoCompaction, Backups, ContinuousBackup, DiscoveryService,
     DistributedTracing, FeatureGates, Gate, MemberUrl, PrefixQuotas, Security,
@@ -27,6 +28,9 @@ pub struct Config {
     pub advertise_client_urls: Vec<MemberUrl>,
     /// How the member starts or joins a cluster.
     pub cluster: ClusterConfig,
+    /// The members file as it was at the start.
+    #[doc(hidden)]
+    pub members_file: Option<MembersFile>,
     /// Timing and limits of raft.
     pub raft: RaftConfig,
     /// Storage on disk.

@@ -41,7 +41,7 @@ fn plain(error: &std::io::Error) -> String {
 /// Parses a file into `settings`. Unknown keys are only noted, and a key without a value is not given.
 pub(crate) fn read(bytes: &[u8], settings: &mut FlagSettings) -> Result<(), Error> {
     settings.are_from_file = true;
-    let root = yaml::parse(&decode(bytes).ok_or(Error::Encoding)?)?;
+    let root = yaml::parse(&yaml::decode(bytes).ok_or(Error::Encoding)?)?;
     match &*root {
         YamlValue::Null => return Ok(()),
         YamlValue::Section(_) => {}
@@ -113,26 +113,6 @@ fn read_old(root: &YamlValue, settings: &mut FlagSettings) -> Result<(), Error> 
         }
     }
     Ok(())
-}
-
-/// Decodes the text of a file. Editors on Windows add a byte order mark, and some write UTF-16.
-fn decode(bytes: &[u8]) -> Option<String> {
-    let wide = |unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes
-            .chunks_exact(2)
-            .skip(1)
-            .map(|pair| unit([pair[0], pair[1]]))
-            .collect();
-        String::from_utf16(&units).ok()
-    };
-    match bytes {
-        [0xff, 0xfe, ..] => wide(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => wide(u16::from_be_bytes),
-        _ => {
-            let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
-            String::from_utf8(text.to_vec()).ok()
-        }
-    }
 }
 
 /// Finds the node at a path of keys.

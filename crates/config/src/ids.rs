@@ -49,7 +49,7 @@ fn hash_of_sorted<S: AsRef<str>>(texts: &[S]) -> Sha1 {
     hash
 }
 
-fn first_eight_bytes(hash: Sha1) -> u64 {
+pub(crate) fn first_eight_bytes(hash: Sha1) -> u64 {
     let digest = hash.finalize();
     let (head, _) = digest
         .split_first_chunk::<8>()

@@ -44,6 +44,8 @@ mod distributed_tracing;
 mod gates;
 mod log_options;
 mod make;
+mod members_file;
+mod members_flags;
 mod prefix_quotas;
 mod renamed;
 mod secrets;
@@ -81,3 +83,9 @@ pub use security::{Certificates, Security, TlsVersion};
 pub use start_error::StartError;
 pub use startup::{ExitMessage, PreparedStart, ProcessInput, Startup};
 pub use url::{MemberUrl, Scheme, UrlError};
+
+/// What only connects the crates of ferrod. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::members_file::MembersFile;
+}

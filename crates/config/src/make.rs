@@ -105,6 +105,7 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
             force_new: options.force_new_cluster,
             learners_max: to_usize(options.max_learners.unsigned_abs()),
         },
+        members_file: settings.members_file,
         raft,
         storage,
         prefix_quotas: parts.prefix_quotas,

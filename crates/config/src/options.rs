@@ -44,6 +44,7 @@ pub(crate) struct Options {
     pub raft_write_timeout: GoDuration,
     pub memory_mlock: bool,
     // Clustering.
+    pub members_file: String,
     pub initial_advertise_peer_urls: Vec<MemberUrl>,
     pub advertise_client_urls: Vec<MemberUrl>,
     pub initial_cluster: String,
@@ -147,6 +148,15 @@ pub(crate) struct Options {
     pub version: bool,
 }
 
+impl Options {
+    pub(crate) fn data_dir_or_default(&self) -> String {
+        match self.data_dir.as_str() {
+            "" => format!("{}.etcd", self.name),
+            given => given.to_owned(),
+        }
+    }
+}
+
 /// The certificate flags that exist for clients and for peers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct TlsOptions {
@@ -214,6 +224,7 @@ impl Default for Options {
             raft_read_timeout: GoDuration::from_secs(5),
             raft_write_timeout: GoDuration::from_secs(5),
             memory_mlock: false,
+            members_file: String::new(),
             initial_advertise_peer_urls: default_url(DEFAULT_PEER_URL),
             advertise_client_urls: default_url(DEFAULT_CLIENT_URL),
             initial_cluster: DEFAULT_INITIAL_CLUSTER.to_owned(),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::Gate;
+use crate::members_file::MembersFile;
 use crate::options::Options;
 
 /// The source of the value of a flag.
@@ -17,6 +18,8 @@ pub(crate) enum Source {
 #[derive(Debug, Default, Clone)]
 pub(crate) struct FlagSettings {
     pub options: Options,
+    /// The file that `--members-file` names, once it is read.
+    pub members_file: Option<MembersFile>,
     /// The flags that were given, by name. All others have their defaults.
     pub given: BTreeMap<&'static str, Source>,
     /// Whether the values come from the configuration file, and no other source.

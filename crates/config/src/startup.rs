@@ -17,7 +17,8 @@ use crate::validate::{self, NO_ADVERTISED_CLIENT_URLS};
 use crate::version;
 use crate::{
     Config, FeatureGates, StartError, audit_log, backups, compaction, distributed_tracing,
-    environment, file, help, ignored_settings, log_options, make, renamed, unused_tls,
+    environment, file, help, ignored_settings, log_options, make, members_flags, renamed,
+    unused_tls,
 };
 
 /// The input of a process that starts. Tests make their own.
@@ -279,6 +280,9 @@ impl Reader<'_> {
             }
             Err(error) => return Err(refused(error)),
         };
+        let members_file =
+            members_flags::settle(&mut settings, self.input.read_file, &mut self.events);
+        settings.members_file = members_file.map_err(refused)?;
         validate::check(&mut settings)?;
         let gates = FeatureGates::parse(&settings.options.feature_gates).map_err(refused)?;
         gates.check().map_err(refused)?;
@@ -390,7 +394,7 @@ impl Reader<'_> {
             self.events.push(event.field("host", host));
         }
         if options.data_dir.is_empty() {
-            options.data_dir = format!("{}.etcd", options.name);
+            options.data_dir = options.data_dir_or_default();
             let event = DeferredEvent::new(Level::Warn, "'data-dir' was empty; using default");
             self.events.push(event.field("data-dir", &options.data_dir));
         }

@@ -85,7 +85,10 @@ fn clear_defaults(settings: &mut FlagSettings) {
         .given
         .get("listen-client-urls")
         .is_some_and(|source| *source != Source::File);
-    if listens_by_flag && !settings.is_given("advertise-client-urls") {
+    if listens_by_flag
+        && settings.members_file.is_none()
+        && !settings.is_given("advertise-client-urls")
+    {
         settings.options.advertise_client_urls.clear();
     }
     let from_file = settings.are_from_file;

@@ -39,6 +39,10 @@ pub(crate) enum Error {
     Depth { line: usize },
     #[error("line {line}: document contains excessive aliasing")]
     Aliasing { line: usize },
+    #[error("line {line}: duplicate key {key:?}")]
+    Duplicate { line: usize, key: String },
+    #[error("line {line}: there is a second document")]
+    SecondDocument { line: usize },
 }
 
 /// Limit of nesting, also through aliases, which protects the stack.
@@ -49,13 +53,46 @@ const COPIED_BYTES_MAX: usize = 8 << 20;
 /// What a merged mapping, and each of its entries, counts for besides the key.
 const ENTRY_BYTES: usize = 32;
 
+/// Decodes the text of a file. Editors on Windows add a byte order mark, and some write UTF-16.
+pub(crate) fn decode(bytes: &[u8]) -> Option<String> {
+    let wide = |unit: fn([u8; 2]) -> u16| {
+        let units: Vec<u16> = bytes
+            .chunks_exact(2)
+            .skip(1)
+            .map(|pair| unit([pair[0], pair[1]]))
+            .collect();
+        String::from_utf16(&units).ok()
+    };
+    match bytes {
+        [0xff, 0xfe, ..] => wide(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => wide(u16::from_be_bytes),
+        _ => {
+            let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
+            String::from_utf8(text.to_vec()).ok()
+        }
+    }
+}
+
 /// Parses the first document of a text. An empty text is [`YamlValue::Null`].
 pub(crate) fn parse(text: &str) -> Result<Rc<YamlValue>, Error> {
-    let mut builder = Builder::default();
+    build(text, Builder::default())
+}
+
+/// Parses a file of ferrod's own. Its scalars are texts or null, and it has no merges, no duplicate
+/// keys and no second document.
+pub(crate) fn parse_strictly(text: &str) -> Result<Rc<YamlValue>, Error> {
+    let builder = Builder {
+        is_strict: true,
+        ..Builder::default()
+    };
+    build(text, builder)
+}
+
+fn build(text: &str, mut builder: Builder) -> Result<Rc<YamlValue>, Error> {
     for event in Parser::new_from_str(text) {
         let (event, span) = event?;
         builder.line = span.start.line();
-        if let Event::DocumentEnd = event {
+        if matches!(event, Event::DocumentEnd) && !builder.is_strict {
             break;
         }
         builder.take(event)?;
@@ -66,6 +103,7 @@ pub(crate) fn parse(text: &str) -> Result<Rc<YamlValue>, Error> {
 /// Builds values from the events of the parser.
 #[derive(Default)]
 struct Builder {
+    is_strict: bool,
     /// Lists and mappings that are not complete, outermost first.
     open: Vec<Open>,
     /// Values that aliases can refer to, each with the number of levels in it.
@@ -101,10 +139,15 @@ impl Builder {
         match event {
             Event::Scalar(text, style, anchor, tag) => {
                 let is_plain = style == ScalarStyle::Plain;
-                if is_plain && text == "<<" && self.expects_key() {
+                if is_plain && text == "<<" && self.expects_key() && !self.is_strict {
                     return self.set_key(Key::Merge);
                 }
-                self.add(anchor, scalar(&text, is_plain, tag.as_deref()), 0)
+                let value = match scalar(&text, is_plain, tag.as_deref()) {
+                    YamlValue::Null => YamlValue::Null,
+                    _ if self.is_strict => YamlValue::Text(text.into_owned()),
+                    value => value,
+                };
+                self.add(anchor, value, 0)
             }
             Event::SequenceStart(anchor, _) => self.begin(anchor, Content::List(Vec::new())),
             Event::MappingStart(anchor, _) => {
@@ -195,7 +238,10 @@ impl Builder {
             return Err(Error::Depth { line });
         }
         let Some(open) = self.open.last_mut() else {
-            self.root = Some(node);
+            if self.root.is_some() && *node != YamlValue::Null {
+                return Err(Error::SecondDocument { line });
+            }
+            self.root.get_or_insert(node);
             return Ok(());
         };
         open.levels = open.levels.max(levels);
@@ -204,6 +250,9 @@ impl Builder {
             Content::Section { entries, key } => match key.take() {
                 None => {
                     let name = node.as_text().ok_or(Error::Key { line })?;
+                    if self.is_strict && entries.contains_key(&name) {
+                        return Err(Error::Duplicate { line, key: name });
+                    }
                     *key = Some(Key::Name(name));
                 }
                 Some(Key::Name(name)) => {

@@ -78,6 +78,8 @@ pub(crate) const FLAGS: &[Flag] = &[
     flag("memory-mlock", FlagGroup::Member, Field::Bool(|o| &mut o.memory_mlock),
         "Lock all memory of the process, including the database, so that it is never swapped out.\nRequires Linux, and CAP_IPC_LOCK or an unlimited memlock limit."),
     // Clustering.
+    flag("members-file", FlagGroup::Clustering, Field::Text(|o| &mut o.members_file),
+        "Path to a YAML file that lists the members. The leader adds, replaces and removes members to match\nit. A member without data waits to be added, or for \"ferroctl cluster init\". The name defaults to\nthe host name, and the URLs to its entry. Replaces --initial-cluster and discovery."),
     flag("initial-advertise-peer-urls", FlagGroup::Clustering, Field::Urls(|o| &mut o.initial_advertise_peer_urls),
         "Comma-separated URLs that the other members use to reach this member."),
     flag("advertise-client-urls", FlagGroup::Clustering, Field::Urls(|o| &mut o.advertise_client_urls),

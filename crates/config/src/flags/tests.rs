@@ -39,7 +39,7 @@ backend-batch-interval=0s backend-batch-limit=0 max-txn-ops=128 max-request-byte
 max-inflight-write-bytes=4194304
 max-concurrent-streams=4294967295 grpc-keepalive-min-time=5s grpc-keepalive-interval=2h0m0s
 grpc-keepalive-timeout=20s socket-reuse-port=false socket-reuse-address=false raft-read-timeout=5s
-raft-write-timeout=5s memory-mlock=false initial-advertise-peer-urls=http://localhost:2380
+raft-write-timeout=5s members-file= memory-mlock=false initial-advertise-peer-urls=http://localhost:2380
 advertise-client-urls=http://localhost:2379 initial-cluster=default=http://localhost:2380
 initial-cluster-state=new initial-cluster-token=etcd-cluster discovery-endpoints= discovery-token=
 discovery-dial-timeout=2s discovery-request-timeout=5s discovery-keepalive-time=2s

@@ -40,6 +40,7 @@ const LINES: &str = r#"
 --raft-read-timeout=7s
 --raft-write-timeout=7s
 --memory-mlock
+--members-file=x
 --initial-advertise-peer-urls=http://127.0.0.1:1
 --advertise-client-urls=http://127.0.0.1:1
 --initial-cluster=default=http://127.0.0.1:1
