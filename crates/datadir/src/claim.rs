@@ -162,11 +162,37 @@ pub fn is_etcds(dirs: &Directories) -> Result<bool, Error> {
     Ok(layout::etcd_database(&member).is_file() && !is_marked && !is_ours(dirs)?)
 }
 
+/// Whether the directories have no data, neither of ferrod nor of etcd, and not even a part of them.
+///
+/// # Errors
+/// If the system reports an error.
+pub fn is_vacant(dirs: &Directories) -> Result<bool, Error> {
+    Ok(!is_initialized(dirs)?
+        && !has_backend(&dirs.backend_dir())?
+        && !dirs.member_dir().join(layout::RECOVERING).exists()
+        && foreign::refuse_etcds_data(dirs, is_ours(dirs)?).is_ok()
+        && foreign::refuse_half_converted(dirs).is_ok())
+}
+
+/// Whether there is only a database or only a separate log, as when one of two volumes is lost.
+///
+/// # Errors
+/// If the system reports an error.
+pub fn is_half(dirs: &Directories) -> Result<bool, Error> {
+    Ok(match is_initialized(dirs)? {
+        true => !dirs.member_dir().exists(),
+        false => {
+            has_backend(&dirs.backend_dir())?
+                && !dirs.member_dir().join(layout::RECOVERING).exists()
+        }
+    })
+}
+
 fn is_ours(dirs: &Directories) -> Result<bool, Error> {
     Ok(owner::is_noted(&dirs.member_dir()) || has_backend(&dirs.backend_dir())?)
 }
 
-fn make(dir: &Path) -> Result<(), Error> {
+pub(crate) fn make(dir: &Path) -> Result<(), Error> {
     let made = fs::DirBuilder::new()
         .recursive(true)
         .owner_only()
@@ -185,7 +211,7 @@ fn make(dir: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-fn lock(kind: &str, dir: &Path) -> Result<DirLock, Error> {
+pub(crate) fn lock(kind: &str, dir: &Path) -> Result<DirLock, Error> {
     DirLock::exclusive(dir)?.ok_or_else(|| {
         Error::InUse(format!(
             "another process uses the {kind} directory {} (it holds the lock on {LOCK_FILE}): stop it, or give each member its own",

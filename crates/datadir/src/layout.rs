@@ -23,6 +23,15 @@ pub const CONVERSION_GUARD: &str = "proxy";
 /// In the data directory: begins the name of the backup that a member writes when its files are deleted.
 #[doc(hidden)]
 pub const RESCUED: &str = "rescued-";
+/// In the data directory and that of the log: begins the name of the folder of a removed member.
+#[doc(hidden)]
+pub const REMOVED: &str = "member.removed-";
+/// In the data directory: the same while its log is still to be moved.
+#[doc(hidden)]
+pub const REMOVING: &str = "member.removing-";
+/// In the data directory: the certificates that the member has made for itself.
+#[doc(hidden)]
+pub const FIXTURES: &str = "fixtures";
 /// In `member`: the folder of a conversion, with the new files and the old ones.
 pub const CONVERTING: &str = "converting";
 /// In the directory of the log: the same for the log.
@@ -70,6 +79,12 @@ pub const OTHER_CLUSTER: &str = "other-cluster";
 /// In `member`: exists once the directory is known to be a copy of that of a running member.
 #[doc(hidden)]
 pub const COPY: &str = "copy";
+/// In `member`: exists while `cluster recover` makes the member a cluster of its own.
+#[doc(hidden)]
+pub const FORCING: &str = "forcing";
+/// In `member`: its last entry in the members file, as one line `NAME=URL`.
+#[doc(hidden)]
+pub const LISTED_AS: &str = "listed-as";
 /// In `member`: the keys that are written through `/v2` and `/kv`.
 pub const HTTP_KEYS: &str = "http-keys";
 

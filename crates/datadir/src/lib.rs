@@ -41,6 +41,8 @@ mod placeholder;
 #[cfg(feature = "files")]
 mod restored_from;
 #[cfg(feature = "files")]
+mod set_aside;
+#[cfg(feature = "files")]
 mod state_file;
 #[cfg(feature = "files")]
 mod stopped;

@@ -236,6 +236,8 @@ fn is_empty(dir: &Path, own: &[&PathBuf]) -> bool {
     let is_harmless = |name: &OsString| {
         name == LOST_AND_FOUND
             || name == LOCK_FILE
+            || name == layout::FIXTURES
+            || name.to_string_lossy().starts_with(layout::REMOVED)
             || name.to_string_lossy().starts_with(layout::RESCUED)
             || own.contains(&&dir.join(name))
     };

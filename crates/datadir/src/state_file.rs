@@ -152,11 +152,11 @@ impl StateFile {
     }
 }
 
-/// Earlier releases ignore an unknown file with version 1. They must not ignore a verdict, or a
-/// level above theirs.
+/// Earlier releases ignore an unknown file with version 1. They must not ignore a verdict, a half
+/// forced cluster, or a level above theirs.
 fn versions_of(name: &str) -> RangeInclusive<u32> {
     match name {
-        crate::layout::DIFFERS => 2..=2,
+        crate::layout::DIFFERS | crate::layout::FORCING => 2..=2,
         crate::layout::LEVEL => 1..=2,
         _ => 1..=1,
     }
