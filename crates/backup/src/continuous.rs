@@ -45,7 +45,7 @@ const METRICS_INTERVAL: Duration = Duration::from_millis(250);
 /// A bucket whose settings have been checked.
 #[derive(Debug)]
 pub struct BackupDestination {
-    archive: Archive,
+    pub(crate) archive: Archive,
     settings: ContinuousBackup,
 }
 

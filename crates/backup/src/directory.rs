@@ -22,7 +22,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
-const SUFFIX: &str = ".db";
+pub(super) const SUFFIX: &str = ".db";
 /// The file is synced after this number of bytes. A large sync at the end would delay the syncs of
 /// the log.
 const SYNC_BYTES: u64 = 8 << 20;

@@ -7,6 +7,7 @@
 mod continuous;
 mod directory;
 mod early;
+mod existing;
 mod schedule;
 
 #[doc(hidden)]

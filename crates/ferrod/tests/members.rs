@@ -43,7 +43,12 @@ fn start(dir: &Path, ports: &[Ports], number: usize) -> Member {
     let named = |(number, (_, peer)): (usize, &Ports)| format!("m{number}={}", url(*peer));
     let cluster: Vec<String> = ports.iter().enumerate().map(named).collect();
     let name = format!("m{number}");
+    let file = dir.join("members.yaml");
     let process = Command::new(env!("CARGO_BIN_EXE_ferrod"))
+        .args(
+            file.exists()
+                .then(|| format!("--members-file={}", file.display())),
+        )
         .arg(format!("--data-dir={}", dir.join(&name).display()))
         .arg(format!("--name={name}"))
         .arg(format!("--listen-client-urls={}", url(client)))
@@ -60,34 +65,47 @@ fn start(dir: &Path, ports: &[Ports], number: usize) -> Member {
     }
 }
 
-impl Member {
-    /// The status and the body of the response, if there is one.
-    fn ask(&self, method: &str, key: &str, value: &str) -> Option<(u16, String)> {
-        let mut connection = TcpStream::connect(("127.0.0.1", self.port)).ok()?;
-        let length = value.len();
-        let request = format!(
-            "{method} /kv/{key} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{value}"
-        );
-        connection.write_all(request.as_bytes()).ok()?;
-        let mut response = String::new();
-        connection.read_to_string(&mut response).ok()?;
-        let status = response.split(' ').nth(1)?.parse().ok()?;
-        let (_, body) = response.split_once("\r\n\r\n")?;
-        Some((status, body.to_owned()))
-    }
+/// The status and the body of the response, if there is one.
+fn ask(port: u16, method: &str, path: &str, value: &str) -> Option<(u16, String)> {
+    let mut connection = TcpStream::connect(("127.0.0.1", port)).ok()?;
+    let length = value.len();
+    let request = format!(
+        "{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{value}"
+    );
+    connection.write_all(request.as_bytes()).ok()?;
+    let mut response = String::new();
+    connection.read_to_string(&mut response).ok()?;
+    let status = response.split(' ').nth(1)?.parse().ok()?;
+    let (_, body) = response.split_once("\r\n\r\n")?;
+    Some((status, body.to_owned()))
+}
 
-    /// Repeats a request until it succeeds.
-    fn insist(&self, method: &str, key: &str, value: &str) -> String {
-        let mut last = None;
-        for _ in 0..ATTEMPTS {
-            last = self.ask(method, key, value);
-            match last {
-                Some((200 | 201, body)) => return body,
-                _ => std::thread::park_timeout(PAUSE),
-            }
+/// Repeats a request until it succeeds.
+fn insist(port: u16, method: &str, path: &str, value: &str) -> String {
+    let mut last = None;
+    for _ in 0..ATTEMPTS {
+        last = ask(port, method, path, value);
+        match last {
+            Some((200 | 201, body)) => return body,
+            _ => std::thread::park_timeout(PAUSE),
         }
-        panic!("{method} {key}: {last:?}");
     }
+    panic!("{method} {path}: {last:?}");
+}
+
+impl Member {
+    fn insist(&self, method: &str, key: &str, value: &str) -> String {
+        insist(self.port, method, &format!("/kv/{key}"), value)
+    }
+}
+
+/// Writes a members file that lists only this member. All that start afterwards use it.
+fn list(dir: &Path, ports: &[Ports], number: usize) {
+    let text = format!(
+        "voters: 1\nmembers:\n  m{number}: http://127.0.0.1:{}\n",
+        ports[number].1
+    );
+    std::fs::write(dir.join("members.yaml"), text).unwrap();
 }
 
 /// covers: P-01
@@ -120,6 +138,53 @@ fn two_members_of_three_continue_and_the_third_catches_up() {
     let first = start(dir.path(), &ports, 0);
     drop(second);
     assert_eq!(first.insist("GET", "after", ""), "2");
+}
+
+/// covers: M-14
+#[test]
+fn an_interrupted_recovery_raises_the_revision_once() {
+    const ORDERED: &str = "ferrod forcing 2 62644bb1\n{\n  \"revision\": null\n}";
+    const RAISING: &str = "ferrod forcing 2 10168f4c\n{\n  \"revision\": 1000000002\n}";
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, ports) = (dir.path(), free_ports::<2>());
+    let members = [0, 1].map(|number| start(dir, &ports, number));
+    members[0].insist("PUT", "key", "kept");
+    drop(members);
+    let marker = dir.join("m0/member/forcing");
+    std::fs::write(&marker, ORDERED).unwrap();
+    assert!(!start(dir, &ports, 0).process.wait().unwrap().success());
+    list(dir, &ports, 0);
+    for contents in [ORDERED, RAISING] {
+        std::fs::write(&marker, contents).unwrap();
+        let member = start(dir, &ports, 0);
+        assert_eq!(member.insist("GET", "key", ""), "kept");
+        let standing = insist(ports[0].1, "POST", "/autopilot/standing", "");
+        assert!(standing.contains(r#""revision":100000000"#), "{standing}");
+        assert!(!marker.exists());
+    }
+}
+
+/// covers: M-13
+#[test]
+fn a_cluster_moves_to_a_machine_whose_file_names_no_old_member() {
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, ports) = (dir.path(), free_ports::<2>());
+    list(dir, &ports, 0);
+    let old = start(dir, &ports, 0);
+    insist(old.port, "GET", "/livez", "");
+    assert_eq!(ask(old.port, "GET", "/readyz", "").unwrap().0, 503);
+    while insist(ports[0].1, "POST", "/autopilot/init", "").contains(r#""outcome":"waiting""#) {}
+    old.insist("PUT", "key", "kept");
+    list(dir, &ports, 1);
+    let new = start(dir, &ports, 1);
+    insist(new.port, "GET", "/readyz", "");
+    assert_eq!(new.insist("GET", "key", ""), "kept");
+    let is_set_aside = |_| {
+        std::thread::park_timeout(PAUSE);
+        dir.join("m0/member.removed-1/db").exists()
+    };
+    assert!((0..ATTEMPTS).any(is_set_aside));
+    insist(old.port, "GET", "/livez", "");
 }
 
 #[test]

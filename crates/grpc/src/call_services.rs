@@ -43,6 +43,8 @@ pub struct CallServices {
     pub revision_times: RevisionTimes,
     /// Requests for a full backup in the bucket.
     pub full_requests: FullRequests,
+    /// The peer URLs in the members file, if there is one.
+    pub listed_urls: Mutex<Option<Vec<String>>>,
 }
 
 impl CallServices {
@@ -71,6 +73,7 @@ impl CallServices {
             defragmentation_permit: Arc::new(Semaphore::new(1)),
             revision_times: RevisionTimes::default(),
             full_requests: FullRequests::default(),
+            listed_urls: Mutex::default(),
         }
     }
 

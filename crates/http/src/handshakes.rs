@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_env::steps::{self, Work};
-use ferrod_tls::{ServerTls, check_resumed, describe};
+use ferrod_tls::{ALPN_HTTP2, ServerTls, check_resumed, describe};
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
@@ -30,6 +30,7 @@ pub struct Handshakes {
     tls: Arc<ServerTls>,
     /// `client` or `peer`, for the log.
     endpoint: &'static str,
+    prefers_http1: bool,
     unfinished: EvictingLimit,
     warnings: Mutex<Warnings>,
 }
@@ -49,8 +50,20 @@ impl Handshakes {
         Handshakes {
             tls,
             endpoint,
+            prefers_http1: false,
             unfinished: EvictingLimit::new(max),
             warnings: Mutex::default(),
+        }
+    }
+
+    /// For a socket that is served by [`serve_http1`](crate::serve_http1). Browsers and curl would
+    /// otherwise agree on HTTP/2.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn preferring_http1(self) -> Handshakes {
+        Handshakes {
+            prefers_http1: true,
+            ..self
         }
     }
 
@@ -79,10 +92,14 @@ impl Handshakes {
         stream.readable().await?;
         let hello = LazyConfigAcceptor::new(Acceptor::default(), Eager::accepted(stream)).await?;
         steps::turn(Work::Handshake).await;
-        let config = match hello.io.has_hidden_name() {
+        let mut config = match hello.io.has_hidden_name() {
             true => self.tls.config_for_hidden_name(&hello.client_hello()),
             false => self.tls.config_for(&hello.client_hello()),
         };
+        if self.prefers_http1 {
+            let protocols = &mut Arc::make_mut(&mut config).alpn_protocols;
+            protocols.sort_by_key(|protocol| protocol == ALPN_HTTP2);
+        }
         let stream = hello.into_stream(config).await?;
         check_resumed(stream.get_ref().1).map_err(|error| Failure {
             text: error.to_string(),

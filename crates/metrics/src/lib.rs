@@ -26,6 +26,7 @@
 mod always_zero;
 mod archive;
 mod audit;
+mod autopilot;
 mod backup;
 mod buckets;
 mod compat;
@@ -81,6 +82,7 @@ pub use watch::WatchSending;
 /// What only connects the crates of ferrod. Any release may change it.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::autopilot::AutopilotMetrics;
     pub use crate::outage::{Outage, OutageMetrics};
     pub use crate::queue::QueueMetrics;
     pub use crate::quota::QuotaMetrics;

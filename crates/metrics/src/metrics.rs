@@ -3,6 +3,7 @@
 use memchr::memmem;
 use prometheus::{Registry, TextEncoder};
 
+use crate::autopilot::AutopilotMetrics;
 use crate::outage::OutageMetrics;
 use crate::queue::QueueMetrics;
 use crate::quota::QuotaMetrics;
@@ -75,6 +76,9 @@ pub struct Metrics {
     /// How full the quotas by prefix and of memory are.
     #[doc(hidden)]
     pub quota: QuotaMetrics,
+    /// Changes of the membership by the members file.
+    #[doc(hidden)]
+    pub autopilot: AutopilotMetrics,
     _always_zero: AlwaysZero,
 }
 
@@ -104,6 +108,7 @@ impl Metrics {
             outage: OutageMetrics::new(&r),
             queue: QueueMetrics::new(&r),
             quota: QuotaMetrics::new(&r),
+            autopilot: AutopilotMetrics::new(&r),
             _always_zero: AlwaysZero::new(&r),
             registry,
         }

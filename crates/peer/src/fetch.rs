@@ -22,7 +22,7 @@ use super::received::{CountingStream, ReceivedBytes};
 use super::resolver::DNS_TIMEOUT;
 
 /// Limit of the size of a page.
-const PAGE_BYTES_MAX: usize = 4 << 20;
+pub(crate) const PAGE_BYTES_MAX: usize = 4 << 20;
 /// Enough for a resolver to pass over two dead name servers.
 const CERTIFICATE_CHECK_TIMEOUT: Duration = Duration::from_secs(12);
 /// The name of HTTP/1.1 in the TLS handshake.

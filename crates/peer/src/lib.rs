@@ -39,6 +39,7 @@ pub mod fetch;
 pub mod internal;
 pub mod waiting;
 
+mod autopilot;
 mod backoff;
 mod bare;
 mod before_restore;

@@ -26,6 +26,7 @@ use tokio::sync::{mpsc, watch};
 use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, StdError};
 
+use super::autopilot::{self, AutopilotHandler};
 use super::context::PeerContext;
 use super::dial::{WINDOW_BYTES, limit_unacknowledged, set_options};
 use super::directory::{self, DirectoryChanges};
@@ -66,6 +67,18 @@ impl PeerThread {
         listeners: Vec<BoundListener>,
         handshakes: Option<Arc<PeerHandshakes>>,
     ) -> io::Result<PeerThread> {
+        PeerThread::start_with(context, commands, listeners, handshakes, None)
+    }
+
+    /// As [`PeerThread::start`], for a member that may have a members file.
+    #[doc(hidden)]
+    pub fn start_with(
+        context: Arc<PeerContext>,
+        commands: mpsc::UnboundedReceiver<SchedulerCommand>,
+        listeners: Vec<BoundListener>,
+        handshakes: Option<Arc<PeerHandshakes>>,
+        autopilot: Option<AutopilotHandler>,
+    ) -> io::Result<PeerThread> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
@@ -75,7 +88,9 @@ impl PeerThread {
             .spawn(move || {
                 // This is boxed so that it is compiled once, and not for each function of the
                 // runtime that polls it.
-                let run = run(context, commands, listeners, handshakes, stopping);
+                let run = run(
+                    context, commands, listeners, handshakes, autopilot, stopping,
+                );
                 let run: Pin<Box<dyn Future<Output = ()>>> = Box::pin(run);
                 runtime.block_on(run);
                 // An incomplete snapshot is removed at the next start.
@@ -97,12 +112,13 @@ async fn run(
     commands: mpsc::UnboundedReceiver<SchedulerCommand>,
     listeners: Vec<BoundListener>,
     handshakes: Option<Arc<PeerHandshakes>>,
+    autopilot: Option<AutopilotHandler>,
     mut stopping: watch::Receiver<bool>,
 ) {
     for listener in listeners {
         tracing::info!(address = %listener.address, "serving peer traffic");
         let handshakes = handshakes.clone().filter(|_| listener.is_secure);
-        tokio::spawn(accept_all(context.clone(), listener, handshakes).boxed());
+        tokio::spawn(accept_all(context.clone(), listener, handshakes, autopilot.clone()).boxed());
     }
     tokio::spawn(connect_all(context.clone()).boxed());
     tokio::spawn(report_losses(context.clone()).boxed());
@@ -221,6 +237,7 @@ async fn accept_all(
     context: Arc<PeerContext>,
     listener: BoundListener,
     handshakes: Option<Arc<PeerHandshakes>>,
+    autopilot: Option<AutopilotHandler>,
 ) {
     let listener = match listener.into_tokio() {
         Ok(listener) => listener,
@@ -235,10 +252,11 @@ async fn accept_all(
                 limit_unacknowledged(&stream, context.timeouts.write_timeout);
                 let (context, handshakes, open) =
                     (context.clone(), handshakes.clone(), open.clone());
+                let autopilot = autopilot.clone();
                 let task = async move {
                     let accepted = encryption::accept(handshakes.as_deref(), stream, remote).await;
                     if let Some(stream) = accepted {
-                        serve(context, stream, remote, open).await;
+                        serve(context, stream, remote, open, autopilot).await;
                     }
                     drop(permit);
                 };
@@ -278,6 +296,7 @@ async fn serve(
     mut stream: PeerStream,
     remote: SocketAddr,
     open: Arc<()>,
+    autopilot: Option<AutopilotHandler>,
 ) {
     let Ok(is_bare) = bare::is_bare(&mut stream).await else {
         return;
@@ -297,7 +316,8 @@ async fn serve(
         let (context, open) = (context.clone(), open.clone());
         async move { answer_http(&context, request, &open).await }
     };
-    if let Err(error) = serve_connection(stream, answer_by(calls, page)).await {
+    let answer = with_autopilot(answer_by(calls, page), autopilot);
+    if let Err(error) = serve_connection(stream, answer).await {
         tracing::debug!("remote-addr" = %remote, %error, "rejected connection on peer endpoint");
     }
 }
@@ -354,6 +374,23 @@ where
         }
         let page = page(request);
         Box::pin(async move { Ok(page.await) })
+    })
+}
+
+/// Adds the requests of processes that have a members file, if this one has.
+pub(crate) fn with_autopilot(
+    others: Arc<PeerRequestHandler>,
+    handler: Option<AutopilotHandler>,
+) -> Arc<PeerRequestHandler> {
+    let Some(handler) = handler else {
+        return others;
+    };
+    Arc::new(move |request| match autopilot::name(&request) {
+        Some(name) => {
+            let page = autopilot::answer(handler.clone(), name, request);
+            Box::pin(async move { Ok(page.await.map(Body::new)) })
+        }
+        None => others(request),
     })
 }
 

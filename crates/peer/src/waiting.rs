@@ -4,7 +4,7 @@
 //! Other members may also be recovering and wait for this one. So it answers their question with
 //! this state. All other calls are refused, and the callers try again later.
 //!
-//! A member that checks whether its directory is a copy refuses that question too.
+//! A process that waits for another reason refuses that question too.
 
 use std::sync::Arc;
 
@@ -22,6 +22,7 @@ use tokio::task::JoinSet;
 use tonic::body::Body;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::autopilot::AutopilotHandler;
 use super::encryption::{self, PeerHandshakes};
 use super::received::{CountingStream, ReceivedBytes, WRITE_TIMEOUT};
 use super::replies::Replies;
@@ -38,25 +39,23 @@ const WHY: &str = "this member is recovering and waits for the others";
 /// Call this only while no part of the member runs that could vote, and after its recovery marker
 /// is on disk.
 pub async fn wait(listener: Acceptor, handshakes: Option<Arc<PeerHandshakes>>, identity: Identity) {
-    let service = WaitingService {
-        identity,
-        is_recovering: true,
-    };
-    serve(listener, handshakes, service.into_handler()).await;
+    wait_as(listener, handshakes, Waiter::Recovering(identity), None).await;
 }
 
-/// Like [`wait`], for a member that may be a copy. Callers only learn who it is not.
+/// Like [`wait`], for any process whose log does not talk to the others.
 #[doc(hidden)]
-pub async fn wait_undecided(
+pub async fn wait_as(
     listener: Acceptor,
     handshakes: Option<Arc<PeerHandshakes>>,
-    identity: Identity,
+    waiter: Waiter,
+    autopilot: Option<AutopilotHandler>,
 ) {
-    let service = WaitingService {
-        identity,
-        is_recovering: false,
-    };
-    serve(listener, handshakes, service.into_handler()).await;
+    serve(
+        listener,
+        handshakes,
+        thread::with_autopilot(waiter.into_handler(), autopilot),
+    )
+    .await;
 }
 
 /// Serves the peer port of a member without a log, until the future is dropped or the socket fails.
@@ -82,18 +81,24 @@ pub(crate) async fn serve(
     }
 }
 
-#[derive(Debug, Clone)]
-struct WaitingService {
-    /// The member that waits.
-    identity: Identity,
-    is_recovering: bool,
+/// Who waits.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub enum Waiter {
+    /// A member that has lost its log.
+    Recovering(Identity),
+    /// A member that may be a copy, removed or wrong. Callers only learn who it is not.
+    Undecided(Identity),
+    /// A process that is no member yet.
+    Empty,
 }
 
-impl WaitingService {
-    fn why(&self) -> &'static str {
-        match self.is_recovering {
-            true => WHY,
-            false => "this member checks whether its directory is a copy",
+impl Waiter {
+    fn why(self) -> &'static str {
+        match self {
+            Waiter::Recovering(_) => WHY,
+            Waiter::Undecided(_) => "this member checks whether it may use its directory",
+            Waiter::Empty => "this process has no data and waits to be added",
         }
     }
 
@@ -107,16 +112,19 @@ impl WaitingService {
 }
 
 #[tonic::async_trait]
-impl Peer for WaitingService {
+impl Peer for Waiter {
     type TalkStream = Replies;
     type SendSnapshotStream = SnapshotReplies;
     type FetchSnapshotStream = SnapshotChunks;
 
     async fn call(&self, request: Request<PeerRequest>) -> Result<Response<PeerResponse>, Status> {
-        let Identity { cluster, member } = self.identity;
+        let (cluster, member) = match self {
+            Waiter::Recovering(own) | Waiter::Undecided(own) => (own.cluster, own.member),
+            Waiter::Empty => (0, 0),
+        };
         let content = content_for(request.into_inner(), cluster, member)?;
         match content {
-            Some(peer_request::Content::Recover(_)) if self.is_recovering => {
+            Some(peer_request::Content::Recover(_)) if matches!(self, Waiter::Recovering(_)) => {
                 Ok(Response::new(PeerResponse {
                     content: Some(peer_response::Content::AlsoRecovering(AlsoRecovering {})),
                 }))

@@ -52,7 +52,7 @@ pub use backup::{Backup, BackupVerifier};
 pub use compat::*;
 pub use error::Error;
 pub use etcd_database::{EtcdDatabase, Imported};
-pub use new_cluster::prepare_for_new_cluster;
+pub use new_cluster::{prepare_for_new_cluster, raise_revision};
 pub use orphaned_keys::{ExactImportError, OrphanedKeys};
 pub use state::{Decoder, Header, Item, Position, Receiver, Sender, SnapshotRow, Totals};
 pub use v2_store::{V2Member, v2_store_json};

@@ -24,11 +24,6 @@ pub fn prepare_for_new_cluster(
         bucket,
         key: key.to_vec(),
     };
-    let put = |bucket, key: &[u8], value| Op::Put {
-        bucket,
-        key: key.to_vec(),
-        value,
-    };
     let zero = Bytes::from_static(&[0; 8]);
     let mut ops = vec![
         delete(Bucket::Meta, CONF_STATE),
@@ -44,9 +39,31 @@ pub fn prepare_for_new_cluster(
     }
     if bump > 0 {
         let raised = revision.checked_add_unsigned(bump);
-        let key = raising_key(raised.ok_or(Error::RevisionTooLarge)?);
-        ops.push(put(Bucket::Key, &key, Bytes::new()));
-        ops.push(put(Bucket::Meta, SCHEDULED_COMPACTION, key));
+        ops.extend(raising_ops(raised.ok_or(Error::RevisionTooLarge)?));
     }
     Ok(backend.commit(&WriteBatch { ops })?)
+}
+
+/// Raises the revision to this one, and marks all before it as compacted. No key space may have the
+/// database open.
+///
+/// # Errors
+/// [`Error::Storage`].
+#[doc(hidden)]
+pub fn raise_revision(backend: &dyn Backend, revision: i64) -> Result<(), Error> {
+    let ops = raising_ops(revision).into();
+    Ok(backend.commit(&WriteBatch { ops })?)
+}
+
+fn raising_ops(revision: i64) -> [Op; 2] {
+    let key = raising_key(revision);
+    [
+        put(Bucket::Key, &key, Bytes::new()),
+        put(Bucket::Meta, SCHEDULED_COMPACTION, key),
+    ]
+}
+
+fn put(bucket: Bucket, key: &[u8], value: Bytes) -> Op {
+    let key = key.to_vec();
+    Op::Put { bucket, key, value }
 }

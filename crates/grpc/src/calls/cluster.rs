@@ -34,6 +34,17 @@ pub(super) async fn member_add(
 ) -> Result<MemberAddResponse, Status> {
     let engine = &call.worker.engine;
     let urls = peer_urls(&request.peer_urls)?;
+    let listed = call.worker.services.listed_urls.lock().clone();
+    let learners_max = match listed {
+        Some(listed) if !urls.iter().any(|url| listed.contains(url)) => {
+            return Err(Status::failed_precondition(
+                "the members file does not list this peer URL: add it there, and the leader adds the member",
+            ));
+        }
+        // An etcd would judge the entry by its own limit.
+        Some(listed) if engine.has_only_ferrods() => listed.len(),
+        _ => engine.limits.learners_max,
+    };
     engine.check_strictly(|reachable| reachable.check_add(request.is_learner))?;
     let member = Member {
         id: added_member_id(&urls, engine.unix_seconds()).0,
@@ -43,7 +54,7 @@ pub(super) async fn member_add(
     };
     let added = member.to_wire();
     let change = if request.is_learner {
-        MemberChange::AddLearner(member, engine.limits.learners_max)
+        MemberChange::AddLearner(member, learners_max)
     } else {
         MemberChange::Add(member)
     };

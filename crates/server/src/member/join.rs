@@ -24,7 +24,7 @@ use super::same_addresses::{
     AddressComparison, PATIENCE, RETRY_PAUSE, compare_addresses, have_same_addresses,
 };
 use crate::error::Error;
-pub(super) use founding::check_data;
+pub(super) use founding::{check_data, forget as forget_other_cluster};
 
 /// Timeout for the list of members when joining a cluster.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);

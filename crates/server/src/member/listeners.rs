@@ -9,14 +9,14 @@ use ferrod_http::listener::{
     Acceptor, Address, BoundListener, ConnectionLimit, SocketOptions, bind_all,
 };
 use ferrod_http::{Access, Handshakes, Pages};
-use ferrod_peer::{PeerDialer, PeerHandshakes, waiting};
+use ferrod_peer::internal::{AutopilotHandler, Waiter, wait_as};
+use ferrod_peer::{PeerDialer, PeerHandshakes};
 use ferrod_tls::ServerTls;
-use ferrod_wal::Identity;
 use futures_util::FutureExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::recovery::unavailable;
+use super::recovery::unavailable::{self, Notice};
 use super::security::{self, PeerTls};
 use crate::error::Error;
 use crate::http_api::HttpState;
@@ -42,6 +42,8 @@ pub(super) struct Listeners {
     tls: Option<Arc<ServerTls>>,
     /// For other members.
     peer_tls: PeerTls,
+    /// Answers on the sockets for other members in each state, if there is a members file.
+    pub(super) autopilot: Option<AutopilotHandler>,
 }
 
 impl Listeners {
@@ -71,6 +73,7 @@ impl Listeners {
             peer,
             tls,
             peer_tls,
+            autopilot: None,
         })
     }
 
@@ -99,28 +102,26 @@ impl Listeners {
     ///
     /// # Errors
     /// If a socket cannot be duplicated.
-    pub(super) fn serve_unavailable(&self, reason: &str) -> Result<JoinSet<()>, Error> {
-        let reason: Arc<str> = Arc::from(reason);
+    pub(super) fn serve_notice(&self, notice: &Notice) -> Result<JoinSet<()>, Error> {
         let mut serving = JoinSet::new();
         let all = [&self.client, &self.client_pages, &self.metrics];
         for listener in all.into_iter().flatten() {
             let tls = self.tls.clone().filter(|_| listener.is_secure);
             let listener = listener.try_clone();
             let listener = listener.map_err(|source| Error::system("listen", source))?;
-            serving.spawn(unavailable::serve(listener, tls, reason.clone()).boxed());
+            serving.spawn(unavailable::serve(listener, tls, notice.clone()).boxed());
         }
         Ok(serving)
     }
 
-    /// Tells other members that this one is recovering and waits for them, until the returned tasks
-    /// are dropped.
+    /// Tells other members that this one waits, until the returned tasks are dropped.
     ///
     /// # Errors
-    /// As [`Listeners::serve_unavailable`].
-    pub(super) fn answer_as_waiting(&self, identity: Identity) -> Result<JoinSet<()>, Error> {
+    /// As [`Listeners::serve_notice`].
+    pub(super) fn answer_as(&self, waiter: Waiter) -> Result<JoinSet<()>, Error> {
         let mut waiting = JoinSet::new();
         for (listener, handshakes) in self.peer_sockets()? {
-            waiting.spawn(waiting::wait(listener, handshakes, identity).boxed());
+            waiting.spawn(wait_as(listener, handshakes, waiter, self.autopilot.clone()).boxed());
         }
         Ok(waiting)
     }
@@ -194,7 +195,7 @@ impl<'m> ClientListeners<'m> {
             stopping,
             accepting: JoinSet::new(),
             limit: ConnectionLimit::for_clients(descriptors::limit(), descriptors::open()),
-            gate: StartGate::default(),
+            gate: StartGate::new(config.members_file.is_some()),
             unannounced: Vec::new(),
         }
     }

@@ -157,23 +157,29 @@ impl LostFiles {
     }
 }
 
+/// The backup that a member has left when it stopped so.
+pub(super) fn rescued(data_dir: &Path) -> Option<PathBuf> {
+    let mut entries = fs::read_dir(data_dir).into_iter().flatten().flatten();
+    let found = entries.find(|entry| {
+        entry
+            .file_name()
+            .to_string_lossy()
+            .starts_with(layout::RESCUED)
+    });
+    found.map(|entry| entry.path())
+}
+
 /// Keeps a supervisor from turning a member that has stopped so into a new, empty cluster.
 ///
 /// # Errors
 /// If the data directory has such a backup.
 pub(super) fn refuse_founding(data_dir: &Path) -> Result<(), Error> {
-    let mut entries = fs::read_dir(data_dir).into_iter().flatten().flatten();
-    match entries.find(|entry| {
-        entry
-            .file_name()
-            .to_string_lossy()
-            .starts_with(layout::RESCUED)
-    }) {
+    match rescued(data_dir) {
         None => Ok(()),
         Some(backup) => Err(Error::Start(format!(
             "the files of this member were moved or deleted while it ran, and {} has its data: use that file with \
              `ferroctl snapshot restore`, or move it away to begin an empty cluster",
-            backup.path().display()
+            backup.display()
         ))),
     }
 }

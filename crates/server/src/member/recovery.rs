@@ -48,6 +48,7 @@ pub(super) use damage::{
 use ferrod_engine::Engine;
 use local_evidence::has_peers;
 use quarantine::quarantine;
+use unavailable::Notice;
 
 /// Limit of attempts to open the member. If even a new log is damaged, recovery cannot help.
 const ATTEMPTS_MAX: u32 = 3;
@@ -150,7 +151,9 @@ impl MemberOpener<'_> {
         let mut plan = match marker.plan {
             Some(plan) => plan,
             None => {
-                let _unavailable = self.listeners.serve_unavailable(&marker.reason)?;
+                let _unavailable = self
+                    .listeners
+                    .serve_notice(&Notice::recovering(&marker.reason))?;
                 ask_peers::until_answered(config, dir, self.listeners).await?
             }
         };

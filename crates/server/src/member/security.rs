@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_config::{Certificates, Config, MemberUrl, Security, TlsVersion};
-use ferrod_datadir::is_initialized;
+use ferrod_datadir::{is_initialized, layout};
 use ferrod_peer::{PeerDialer, PeerHandshakes};
 use ferrod_tls::{
     Allowed, ClientCertificates, ClientOptions, ClientTls, KeyPair, Protocol, ServerOptions,
@@ -171,7 +171,7 @@ fn make_certificate<'u>(
 ) -> Result<KeyPair, Error> {
     let hosts: Vec<String> = urls.map(|url| url.host().to_owned()).collect();
     let years = u32::try_from(config.security.self_signed_years).unwrap_or(u32::MAX);
-    let folder = config.data_dir.join("fixtures").join(folder);
+    let folder = config.data_dir.join(layout::FIXTURES).join(folder);
     let made = self_signed(&folder, &hosts, YEAR.saturating_mul(years));
     made.map_err(|error| Error::Start(error.to_string()))
 }

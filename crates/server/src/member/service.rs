@@ -20,7 +20,6 @@ use super::level::LevelKeeper;
 use super::listeners::{ClientListeners, Listeners};
 use super::open::Opened;
 use super::recovery::{self, first_start, unclean_shutdowns};
-use super::signals::Signal;
 use super::upkeep;
 use super::versions::VersionMonitor;
 use super::{Ended, announce, election};
@@ -68,8 +67,7 @@ impl<'m> RunningMember<'m> {
         had_data: bool,
         members_count: usize,
     ) -> Result<RunningMember<'m>, Error> {
-        // This comes first, because signals stop the member without an error from now on.
-        let ends = StopEvents::of(host, &opened)?;
+        let ends = StopEvents::of(host, &opened);
         let inboxes = opened.take_inboxes();
         let (stop, stopping) = watch::channel(false);
         let runtimes = start_runtimes(&opened, &stopping)?;
@@ -85,7 +83,11 @@ impl<'m> RunningMember<'m> {
         );
         let decision = comparison::spawn(checker, &opened, config, &mut upkeep);
         let handshakes = listeners.peer_handshakes();
-        let peers = opened.talk(listeners.take_peer(), handshakes)?;
+        let peers = opened.talk(
+            listeners.take_peer(),
+            handshakes,
+            listeners.autopilot.take(),
+        )?;
         let hasten = election::hasten_first(
             opened.engine.clone(),
             opened.directory().clone(),
@@ -141,6 +143,9 @@ impl<'m> RunningMember<'m> {
         let refuses = engine.recovery.reason().is_some();
         if refuses {
             self.client_listeners.open_for_clients();
+        } else if self.config.members_file.is_some() {
+            // It was live while it waited, and stays so while it receives its data.
+            self.client_listeners.accept_clients();
         }
         let mut level =
             LevelKeeper::new(engine.clone(), self.opened.directory().clone(), self.config);
@@ -292,18 +297,18 @@ async fn come_up(
 
 /// The events that stop a member.
 struct StopEvents {
-    requested: Pin<Box<dyn Future<Output = Option<Signal>>>>,
+    requested: Pin<Box<dyn Future<Output = Option<Ended>>>>,
     removed: Pin<Box<dyn Future<Output = ()>>>,
     fatal: Pin<Box<dyn Future<Output = Error>>>,
 }
 
 impl StopEvents {
-    fn of(host: &Host, opened: &Opened) -> Result<StopEvents, Error> {
-        Ok(StopEvents {
-            requested: host.stop_requested()?,
+    fn of(host: &Host, opened: &Opened) -> StopEvents {
+        StopEvents {
+            requested: host.stop_requested(),
             removed: Box::pin(opened.removed()),
             fatal: Box::pin(opened.fatal()),
-        })
+        }
     }
 
     async fn first(
@@ -311,7 +316,7 @@ impl StopEvents {
         client_listeners: &mut ClientListeners<'_>,
     ) -> Result<Option<Ended>, Error> {
         tokio::select! {
-            signal = &mut self.requested => Ok(signal.map(Ended::Signal)),
+            ended = &mut self.requested => Ok(ended),
             () = &mut self.removed => Ok(Some(Ended::Removed)),
             fatal = &mut self.fatal => Err(fatal),
             failed = client_listeners.failed() => Err(failed),

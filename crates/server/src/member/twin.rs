@@ -14,12 +14,9 @@ use std::time::Duration;
 use ferrod_config::Config;
 use ferrod_datadir::{StateFile, layout};
 use ferrod_node::MemberId;
-use ferrod_peer::internal::{Occupant, wait_undecided};
+use ferrod_peer::internal::{Occupant, Waiter};
 use ferrod_store::Member;
-use ferrod_wal::Identity;
-use futures_util::FutureExt as _;
 use futures_util::future::join_all;
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::listeners::Listeners;
@@ -72,14 +69,7 @@ pub(super) async fn refuse(
     };
     if !FILE.path(&dir).exists() {
         // The other half of a swap asks the same question here.
-        let identity = Identity {
-            cluster: engine.cluster_id.0,
-            member: owner.id,
-        };
-        let mut answering = JoinSet::new();
-        for (listener, handshakes) in listeners.peer_sockets()? {
-            answering.spawn(wait_undecided(listener, handshakes, identity).boxed());
-        }
+        let mut answering = listeners.answer_as(Waiter::Undecided(opened.identity()))?;
         let found = look_for_owner(opened, &owner, &advertised).await;
         answering.shutdown().await;
         if found != Occupant::Expected {

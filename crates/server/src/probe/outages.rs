@@ -52,7 +52,7 @@ impl Outages {
         self.engine.metrics.outage.show(worst);
     }
 
-    pub(super) fn has(&self, outage: Outage) -> bool {
+    pub(crate) fn has(&self, outage: Outage) -> bool {
         let engine = &self.engine;
         let (status, now) = (engine.node.status(), engine.clock.now());
         let stuck = engine.election_timeout.max(Duration::from_secs(1)) * STUCK_SECONDS;

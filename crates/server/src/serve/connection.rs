@@ -23,7 +23,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::counted_page::counted;
-use super::start_gate::{StartGate, TLS_HANDSHAKE, tells_state};
+use super::start_gate::{StartGate, TLS_HANDSHAKE};
 use crate::http_api::web_socket::{self, SessionSlot};
 use crate::http_api::{self, ByDefault, HttpState, Interfaces, Origins};
 use crate::probe::MemberProbe;
@@ -251,7 +251,7 @@ impl ConnectionServer {
             let (serving, worker, client) = (self.clone(), worker.clone(), client.clone());
             let call = OpenCall::begin(&activity);
             let response = match &closed {
-                Some((gate, stop)) if !gate.is_open() && !tells_state(request.uri()) => {
+                Some((gate, stop)) if gate.holds(request.uri()) => {
                     let answer = async move { serving.answer(worker, client, request).await };
                     Either::Right(once_open(StartGate::clone(gate), stop.clone(), answer).boxed())
                 }

@@ -20,20 +20,37 @@ const PEEK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Opens once, when clients may call.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct StartGate(watch::Sender<bool>);
+pub(crate) struct StartGate {
+    is_open: watch::Sender<bool>,
+    /// Whether `/livez` and `/readyz` are answered before, unlike in etcd.
+    answers_probes: bool,
+}
 
 impl StartGate {
+    pub(crate) fn new(answers_probes: bool) -> StartGate {
+        StartGate {
+            answers_probes,
+            ..StartGate::default()
+        }
+    }
+
+    /// Whether a request must wait.
+    pub(super) fn holds(&self, uri: &Uri) -> bool {
+        let is_probe = self.answers_probes && matches!(uri.path(), "/livez" | "/readyz");
+        !(self.is_open() || is_probe || tells_state(uri))
+    }
+
     pub(crate) fn open(&self) {
-        self.0.send_replace(true);
+        self.is_open.send_replace(true);
     }
 
     pub(super) fn is_open(&self) -> bool {
-        *self.0.borrow()
+        *self.is_open.borrow()
     }
 
     pub(super) async fn opened(&self) {
         // This never fails, because `self` owns a sender.
-        drop(self.0.subscribe().wait_for(|is_open| *is_open).await);
+        drop(self.is_open.subscribe().wait_for(|is_open| *is_open).await);
     }
 
     /// Waits until a connection may get its first byte. Returns `None` if the client has given up.
@@ -78,7 +95,7 @@ fn speaks_http1(first: &[u8]) -> bool {
 }
 
 /// Whether a page tells that the member waits. Scripts take a success of the others for readiness.
-pub(super) fn tells_state(uri: &Uri) -> bool {
+fn tells_state(uri: &Uri) -> bool {
     match uri.path() {
         "/health" => !uri
             .query()

@@ -95,7 +95,7 @@ pub(in crate::member) fn check_data(config: &Config) -> Result<(), Error> {
 ///
 /// # Errors
 /// If the file cannot be removed.
-pub(super) fn forget(config: &Config) -> Result<(), Error> {
+pub(in crate::member) fn forget(config: &Config) -> Result<(), Error> {
     if remembered(config)?.is_none() {
         return Ok(());
     }

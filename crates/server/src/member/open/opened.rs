@@ -5,10 +5,12 @@ use std::thread::JoinHandle;
 
 use ferrod_http::listener::BoundListener;
 use ferrod_node::{LogIndex, Node};
+use ferrod_peer::internal::AutopilotHandler;
 use ferrod_peer::{
     Newcomer, PeerContext, PeerDialer, PeerDirectory, PeerHandshakes, PeerThread, SchedulerCommand,
 };
 use ferrod_replica::{AppliedLog, CompletionQueue, Replica, StartSummaries};
+use ferrod_wal::Identity;
 use tokio::sync::{mpsc, watch};
 
 use crate::error::Error;
@@ -44,16 +46,31 @@ impl Opened {
         &mut self,
         listeners: Vec<BoundListener>,
         handshakes: Option<Arc<PeerHandshakes>>,
+        autopilot: Option<AutopilotHandler>,
     ) -> Result<PeerThread, Error> {
         let commands = self.snapshot_commands.take();
         let commands = commands.expect("a member begins to talk once");
-        PeerThread::start(self.peers.clone(), commands, listeners, handshakes)
-            .map_err(|source| Error::system("start a thread", source))
+        PeerThread::start_with(
+            self.peers.clone(),
+            commands,
+            listeners,
+            handshakes,
+            autopilot,
+        )
+        .map_err(|source| Error::system("start a thread", source))
     }
 
     /// Takes the queues for the background tasks.
     pub(in super::super) fn take_inboxes(&mut self) -> Inboxes {
         self.inboxes.take().expect("taken once, by the start")
+    }
+
+    /// The ids of the cluster and of this member.
+    pub(in super::super) fn identity(&self) -> Identity {
+        Identity {
+            cluster: self.engine.cluster_id.0,
+            member: self.engine.member.0,
+        }
     }
 
     /// Whether this member announces itself as new.

@@ -7,6 +7,7 @@ use ferrod_config::ids::ClusterId;
 use ferrod_datadir::DataDir;
 use ferrod_node::{ConfirmedLeader, LogIndex, MemberId, RecoveryPlan, Term, VoterStatus};
 use ferrod_peer::PeerDialer;
+use ferrod_peer::internal::Waiter;
 use ferrod_proto::peer::{RecoverRequest, peer_request, peer_response};
 use ferrod_recovery::ReplacementPlan;
 use ferrod_store::Member;
@@ -44,7 +45,7 @@ pub(super) async fn until_answered(
             how_to_replace(config)
         ))
     })?;
-    let _waiting = listeners.answer_as_waiting(identity)?;
+    let _waiting = listeners.answer_as(Waiter::Recovering(identity))?;
     let mut logged = (String::new(), 0);
     loop {
         refuse_etcd(config, listeners.dialer(), &evidence).await?;
@@ -89,7 +90,7 @@ impl Obstacle {
     /// The reason, and what the operator can do.
     fn explain(self, config: &Config) -> (String, String) {
         let last_resort = config.directories().last_resort();
-        match self {
+        let (reason, by_hand) = match self {
             Obstacle::Unanswered(reason) => (
                 reason,
                 format!(
@@ -109,6 +110,11 @@ impl Obstacle {
                     intact.join(" or ")
                 ),
             ),
+        };
+        let with_file = "start all other members; if a majority is lost or damaged, run `ferroctl cluster recover`";
+        match config.members_file {
+            Some(_) => (reason, format!("{with_file}; {last_resort}")),
+            None => (reason, by_hand),
         }
     }
 }

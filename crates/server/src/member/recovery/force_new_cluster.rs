@@ -65,9 +65,11 @@ pub(in crate::member) fn force_new_cluster(
         "commit-index" = opened.recovered.hard_state().commit.0,
         "forcing restart member"
     );
-    tracing::warn!(
-        "remove --force-new-cluster before you add members: each start with it drops them, and the writes that only they have"
-    );
+    if config.members_file.is_none() {
+        tracing::warn!(
+            "remove --force-new-cluster before you add members: each start with it drops them, and the writes that only they have"
+        );
+    }
     Ok(())
 }
 

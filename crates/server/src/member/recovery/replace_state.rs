@@ -17,10 +17,12 @@ use ferrod_node::{
     ConfState, DurableLog, HardState, LogBatch, LogIndex, MemberId, ReadyNumber, SnapshotMeta, Term,
 };
 use ferrod_peer::NewestState;
+use ferrod_peer::internal::Waiter;
 use ferrod_recovery::internal::differs;
 use ferrod_recovery::{Contents, ReplacementMarker, unconfirmed};
 
 use super::quarantine::{free_number, put_aside};
+use super::unavailable::Notice;
 use super::{MemberOpener, OpenError, of_backend, of_node, of_store, system};
 use crate::error::Error;
 use crate::member::open::{backend_options, log_options, origin};
@@ -48,7 +50,16 @@ impl MemberOpener<'_> {
             reason = marker.reason,
             "this member is recovering: its data are wrong, so it gets them from its peers"
         );
-        let _unavailable = self.listeners.serve_unavailable(&marker.reason)?;
+        let _unavailable = self
+            .listeners
+            .serve_notice(&Notice::recovering(&marker.reason))?;
+        // With a members file, silence would pass for a machine that is off.
+        let _standing = match ferrod_wal::identify(&RealDisk, &self.dir.wal) {
+            Ok(Some(identity)) if self.listeners.autopilot.is_some() => {
+                Some(self.listeners.answer_as(Waiter::Undecided(identity))?)
+            }
+            _ => None,
+        };
         for round in 0_u32.. {
             let Err(reason) = self.try_sources(&mut marker).await? else {
                 break;

@@ -1,4 +1,4 @@
-//! The HTTP pages of a recovering member that has no log yet. They only say why it is not
+//! The HTTP pages of a member that recovers or waits before its log runs. They only say why it is not
 //! available, and tell Prometheus that an alert is due.
 
 use std::sync::Arc;
@@ -11,6 +11,7 @@ use ferrod_tls::ServerTls;
 use futures_util::FutureExt as _;
 use http::{HeaderValue, Request, StatusCode};
 use hyper::body::Incoming;
+use parking_lot::Mutex;
 use tokio::net::TcpStream;
 
 /// Limit of unfinished TLS handshakes. Only probes and scrapes get anything here.
@@ -24,17 +25,46 @@ const METRICS: &str = "\
 ferrod_server_recovering 1
 ";
 
+/// Why the member is not available. Clones share the reason.
+#[derive(Clone)]
+pub(in crate::member) struct Notice {
+    is_recovering: bool,
+    reason: Arc<Mutex<String>>,
+}
+
+impl Notice {
+    pub(in crate::member) fn recovering(reason: &str) -> Notice {
+        Notice {
+            is_recovering: true,
+            ..Notice::waiting(reason)
+        }
+    }
+
+    pub(in crate::member) fn waiting(reason: &str) -> Notice {
+        Notice {
+            is_recovering: false,
+            reason: Arc::new(Mutex::new(reason.to_owned())),
+        }
+    }
+
+    /// Returns whether the reason is a new one.
+    pub(in crate::member) fn update(&self, reason: &str) -> bool {
+        std::mem::replace(&mut *self.reason.lock(), reason.to_owned()) != reason
+    }
+}
+
 /// Answers requests until the future is dropped, or the listening socket fails.
 pub(in crate::member) async fn serve(
     listener: Acceptor,
     tls: Option<Arc<ServerTls>>,
-    reason: Arc<str>,
+    notice: Notice,
 ) {
-    let handshakes = tls.map(|tls| Arc::new(Handshakes::new(tls, HANDSHAKES_MAX, "client")));
+    let handshakes =
+        tls.map(|tls| Arc::new(Handshakes::new(tls, HANDSHAKES_MAX, "client").preferring_http1()));
     loop {
         match listener.accept().await {
             Ok((stream, _)) => {
-                let task = answer(stream, handshakes.clone(), reason.clone());
+                let task = answer(stream, handshakes.clone(), notice.clone());
                 tokio::spawn(task.boxed());
             }
             Err(error) if is_temporary(&error) => tokio::time::sleep(EXHAUSTED_PAUSE).await,
@@ -43,7 +73,7 @@ pub(in crate::member) async fn serve(
     }
 }
 
-async fn answer(stream: TcpStream, handshakes: Option<Arc<Handshakes>>, reason: Arc<str>) {
+async fn answer(stream: TcpStream, handshakes: Option<Arc<Handshakes>>, notice: Notice) {
     let stream: Box<dyn ByteStream> = match handshakes {
         None => Box::new(stream),
         Some(handshakes) => match handshakes.accept(stream).await {
@@ -52,26 +82,44 @@ async fn answer(stream: TcpStream, handshakes: Option<Arc<Handshakes>>, reason: 
         },
     };
     let answer = move |request: Request<Incoming>| {
-        std::future::ready(page(request.uri().path(), &reason)).boxed()
+        std::future::ready(page(request.uri().path(), &notice)).boxed()
     };
     serve_http1(stream, Arc::new(answer)).await;
 }
 
-fn page(path: &str, reason: &str) -> Reply {
+fn waiting_metrics(reason: &str) -> String {
+    let label = reason
+        .replace('"', "'")
+        .replace(|c: char| c == '\\' || c.is_control(), " ");
+    format!(
+        "# TYPE ferrod_server_writes_refused gauge\nferrod_server_writes_refused{{cause=\"waiting\",reason=\"{label}\"}} 1\n"
+    )
+}
+
+fn page(path: &str, notice: &Notice) -> Reply {
+    let reason = notice.reason.lock().clone();
+    let (state, heading, metrics) = match notice.is_recovering {
+        true => (
+            "RECOVERING",
+            "this member is recovering from its peers",
+            METRICS.to_owned(),
+        ),
+        false => ("WAITING", "waiting", waiting_metrics(&reason)),
+    };
     match path {
         // The process works, and must not be restarted while it waits for the other members.
         "/livez" => text(StatusCode::OK, "ok\n"),
         "/metrics" => {
             let format = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
-            reply(StatusCode::OK, format, METRICS)
+            reply(StatusCode::OK, format, metrics)
         }
         "/health" => {
-            let reason = serde_json::Value::from(format!("RECOVERING: {reason}"));
+            let reason = serde_json::Value::from(format!("{state}: {reason}"));
             let body = format!("{{\"health\":\"false\",\"reason\":{reason}}}\n");
             text(StatusCode::SERVICE_UNAVAILABLE, body)
         }
         _ => {
-            let body = format!("this member is recovering from its peers: {reason}\n");
+            let body = format!("{heading}: {reason}\n");
             text(StatusCode::SERVICE_UNAVAILABLE, body)
         }
     }
@@ -91,7 +139,7 @@ mod tests {
         let serving = tokio::spawn(serve(
             Acceptor::from(listener),
             None,
-            Arc::from("corrupt \"data\""),
+            Notice::recovering("corrupt \"data\""),
         ));
         let mut stream = TcpStream::connect(address).await.unwrap();
         let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\n\r\n");

@@ -1,0 +1,95 @@
+//! What the leader does to make the members file true, and what keeps it from that.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use prometheus::{IntCounterVec, IntGaugeVec};
+
+use crate::registrar::Registrar;
+
+/// The reason of a member that goes on with the last valid file.
+const INVALID_FILE: &str = "invalid-file";
+
+/// Has no series without a members file.
+#[derive(Debug)]
+pub struct AutopilotMetrics {
+    steps: IntCounterVec,
+    blocked: IntGaugeVec,
+    shown: Mutex<Shown>,
+}
+
+#[derive(Debug, Default)]
+struct Shown {
+    blocked: Option<(&'static str, String)>,
+    file_error: Option<String>,
+}
+
+impl AutopilotMetrics {
+    pub(crate) fn new(r: &Registrar<'_>) -> AutopilotMetrics {
+        AutopilotMetrics {
+            steps: r.counters(
+                "ferrod_autopilot_steps_total",
+                "Steps that this member has taken as the leader to make the members file true.",
+                &["step"],
+            ),
+            blocked: r.gauges(
+                "ferrod_autopilot_blocked",
+                "1 for the reason why the membership does not follow the members file.",
+                &["reason"],
+            ),
+            shown: Mutex::default(),
+        }
+    }
+
+    /// Creates the series at zero, so that their first change is seen.
+    pub fn enable(&self, steps: &[&str], reasons: &[&str]) {
+        for step in steps {
+            self.steps.with_label_values(&[step]);
+        }
+        for reason in reasons.iter().chain(&[INVALID_FILE]) {
+            self.blocked.with_label_values(&[reason]);
+        }
+    }
+
+    /// Counts a step that was taken.
+    pub fn count_step(&self, step: &str) {
+        self.steps.with_label_values(&[step]).inc();
+    }
+
+    /// Shows this reason with its advice, or none. Returns whether that is a change.
+    pub fn show_blocked(&self, blocked: Option<(&'static str, String)>) -> bool {
+        let mut shown = self.shown();
+        if shown.blocked == blocked {
+            return false;
+        }
+        for (state, value) in [(&shown.blocked, 0), (&blocked, 1)] {
+            if let Some((reason, _)) = state {
+                self.blocked.with_label_values(&[reason]).set(value);
+            }
+        }
+        shown.blocked = blocked;
+        true
+    }
+
+    /// Shows why the file is invalid, or that it is valid.
+    pub fn show_file_error(&self, error: Option<String>) {
+        let series = self.blocked.with_label_values(&[INVALID_FILE]);
+        series.set(error.is_some().into());
+        self.shown().file_error = error;
+    }
+
+    /// The label and the advice, if this member leads and is blocked.
+    #[must_use]
+    pub fn blocked(&self) -> Option<(&'static str, String)> {
+        self.shown().blocked.clone()
+    }
+
+    /// Why this member goes on with an earlier version of its file.
+    #[must_use]
+    pub fn file_error(&self) -> Option<String> {
+        self.shown().file_error.clone()
+    }
+
+    fn shown(&self) -> MutexGuard<'_, Shown> {
+        self.shown.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

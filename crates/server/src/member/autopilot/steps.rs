@@ -1,0 +1,147 @@
+//! The task of a running member: it takes the steps while it leads, and otherwise only listens.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrod_engine::Engine;
+use ferrod_grpc::internal::CallServices;
+use ferrod_node::MemberId;
+use ferrod_replica::internal::autopilot::{Autopilot, Blocked, Decision, Leadership, Roster, Step};
+
+use super::agent::Agent;
+use super::round::Surveyor;
+use super::wire::Question;
+use super::{Restart, fate};
+
+const PAUSE: Duration = Duration::from_secs(1);
+/// The pause while a learner catches up.
+const SHORT_PAUSE: Duration = Duration::from_millis(250);
+
+/// Follows the file until this run must end.
+pub(in crate::member) async fn follow(
+    agent: &Agent,
+    engine: Arc<Engine>,
+    services: Arc<CallServices>,
+) -> Restart {
+    engine
+        .metrics
+        .autopilot
+        .enable(&Step::LABELS, &Blocked::LABELS);
+    let stepper = Stepper {
+        agent,
+        engine,
+        services,
+        surveyor: Surveyor::new(agent),
+        autopilot: Autopilot::default(),
+        avoided: Vec::new(),
+    };
+    tokio::select! {
+        () = agent.ordered() => Restart::Force,
+        () = stepper.until_removed() => Restart::SetAside,
+    }
+}
+
+struct Stepper<'a> {
+    agent: &'a Agent,
+    engine: Arc<Engine>,
+    services: Arc<CallServices>,
+    surveyor: Surveyor<'a>,
+    autopilot: Autopilot,
+    avoided: Vec<MemberId>,
+}
+
+impl Stepper<'_> {
+    async fn until_removed(mut self) {
+        loop {
+            self.share_file();
+            let leader = self.engine.node.status().soft.leader.known();
+            let (pause, blocked) = match leader == Some(self.engine.member) {
+                true => self.lead().await,
+                false => (PAUSE, None),
+            };
+            self.show(blocked.as_ref());
+            // The survivor of a recovery may never have heard of this member, so no connection tells.
+            // A learner never forgets its leader.
+            let is_near =
+                |id| id == self.engine.member || self.engine.peers.active_since(id).is_some();
+            if (!leader.is_some_and(is_near) || blocked.is_some())
+                && fate::is_removed(&self.surveyor).await
+            {
+                return;
+            }
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Tells the other parts of the member what concerns them in the file.
+    fn share_file(&mut self) {
+        let (engine, listing) = (&self.engine, self.agent.file.listing());
+        engine
+            .metrics
+            .autopilot
+            .show_file_error(self.agent.file.error());
+        let avoided = listing.avoided(&Roster::from(&engine.cluster.load().members));
+        if avoided != self.avoided {
+            engine.avoid_leaders(avoided.clone());
+            self.avoided = avoided;
+        }
+        *self.services.listed_urls.lock() = Some(listing.members.into_values().collect());
+    }
+
+    /// Takes one step at most. Returns the pause before the next.
+    async fn lead(&mut self) -> (Duration, Option<Blocked>) {
+        let engine = &self.engine;
+        let Ok(mandate) = engine.mandate().await else {
+            return (SHORT_PAUSE, None);
+        };
+        let survey = self.surveyor.ask(Question::PLAIN).await.survey;
+        let members = Vec::from_iter(
+            engine
+                .cluster
+                .load()
+                .members
+                .present
+                .keys()
+                .copied()
+                .map(MemberId),
+        );
+        let is_connected = |id: &MemberId| engine.peers.active_since(*id).is_some();
+        let leadership = Leadership {
+            term: mandate.term(),
+            now: engine.clock.now(),
+            connected: members.into_iter().filter(is_connected).collect(),
+            may_admit: self.may_admit(),
+        };
+        let step = match self.autopilot.decide(&survey, &leadership) {
+            Decision::Settled => return (PAUSE, None),
+            Decision::Waiting => return (SHORT_PAUSE, None),
+            Decision::Blocked(blocked) => return (PAUSE, Some(blocked)),
+            Decision::Take(step) => step,
+        };
+        if let Err(error) = engine.take_step(&mandate, &step).await {
+            tracing::warn!(step = step.label(), reason = %step, %error, "failed to take a step towards the members file");
+            return (PAUSE, None);
+        }
+        tracing::info!(step = step.label(), reason = %step, "took a step towards the members file");
+        engine.metrics.autopilot.count_step(step.label());
+        self.autopilot.note_taken(&step, engine.clock.now());
+        (Duration::ZERO, None)
+    }
+
+    /// A new member gets all data. If clients must prove who they are, so must it.
+    fn may_admit(&self) -> bool {
+        let (security, file) = (&self.agent.config.security, self.agent.file.get());
+        let is_protected = security.clients.required || self.engine.cluster.auth_version().0;
+        let is_encrypted = file.members.values().all(|url| url.scheme().is_secure());
+        !is_protected || (is_encrypted && security.peers.required && security.peers.pair.is_some())
+    }
+
+    fn show(&self, blocked: Option<&Blocked>) {
+        let shown = blocked.map(|blocked| (blocked.label(), blocked.to_string()));
+        if self.engine.metrics.autopilot.show_blocked(shown)
+            && let Some(blocked) = blocked
+        {
+            tracing::warn!(reason = blocked.label(), advice = %blocked, "the membership cannot follow the members file");
+        }
+    }
+}
