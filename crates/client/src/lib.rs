@@ -85,7 +85,7 @@ mod tests;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::encoded::{call_encoded, stream_encoded};
-    pub use crate::page::{PageError, fetch_page};
+    pub use crate::page::{PageError, fetch_page, post_page};
 }
 
 /// Certificates for [`Config::tls`].

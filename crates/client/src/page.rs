@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ferrod_tls::{ClientTls, describe_chain};
 use http::header::HOST;
 use http::{Request, StatusCode};
-use http_body_util::{BodyExt, Empty, Limited};
+use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use tokio::time::timeout;
@@ -66,6 +66,26 @@ pub async fn read_page(config: &Config, path: &str) -> Result<String, Error> {
 /// # Errors
 /// If there is none.
 pub async fn fetch_page(config: &Config, path: &str) -> Result<(StatusCode, String), PageError> {
+    exchange(config, path, None).await
+}
+
+/// As [`fetch_page`], with a `POST` of this body.
+///
+/// # Errors
+/// If there is no response.
+pub async fn post_page(
+    config: &Config,
+    path: &str,
+    body: String,
+) -> Result<(StatusCode, String), PageError> {
+    exchange(config, path, Some(body)).await
+}
+
+async fn exchange(
+    config: &Config,
+    path: &str,
+    body: Option<String>,
+) -> Result<(StatusCode, String), PageError> {
     let endpoint = Endpoint::parse(config.endpoints.first().ok_or(Error::NoEndpoint)?)?;
     let (tls, dialer) = (
         tls(&endpoint, config)?,
@@ -76,7 +96,7 @@ pub async fn fetch_page(config: &Config, path: &str) -> Result<(StatusCode, Stri
             .socket()
             .await
             .map_err(|error| PageError::Unreachable(innermost(&*error)))?;
-        let response = request_over(tls, stream, host, path).await;
+        let response = request_over(tls, stream, host, path, body).await;
         response.map_err(|error| PageError::Protocol(describe_chain(&*error)))
     };
     let fetched = timeout(config.call_timeout.unwrap_or(TIMEOUT), fetch).await;
@@ -88,28 +108,36 @@ async fn request_over(
     stream: Box<dyn AsyncReadWrite>,
     host: &str,
     path: &str,
+    body: Option<String>,
 ) -> Result<(StatusCode, String), BoxError> {
     let Some(tls) = tls else {
-        return request(stream, host, path).await;
+        return request(stream, host, path, body).await;
     };
     // Calls use HTTP/2, which would be too much for one page.
     let mut settings = (*tls.config()).clone();
     settings.alpn_protocols = vec![b"http/1.1".to_vec()];
     let connector = TlsConnector::from(std::sync::Arc::new(settings));
     let stream = connector.connect(tls.server_name(host)?, stream).await;
-    request(Box::new(stream?), host, path).await
+    request(Box::new(stream?), host, path, body).await
 }
 
 async fn request(
     stream: Box<dyn AsyncReadWrite>,
     host: &str,
     path: &str,
+    body: Option<String>,
 ) -> Result<(StatusCode, String), BoxError> {
-    let connecting = http1::handshake::<_, Empty<Bytes>>(TokioIo::new(stream));
+    let connecting = http1::handshake::<_, Full<Bytes>>(TokioIo::new(stream));
     let (mut sender, connection) = connecting.await?;
     // The task ends with the sender, which also reports its errors.
     tokio::spawn(connection);
-    let request = Request::get(path).header(HOST, host).body(Empty::new())?;
+    let request = match body {
+        Some(_) => Request::post(path),
+        None => Request::get(path),
+    };
+    let request = request
+        .header(HOST, host)
+        .body(Full::from(body.unwrap_or_default()))?;
     let (parts, body) = sender.send_request(request).await?.into_parts();
     let body = Limited::new(body, BYTES_MAX).collect().await?.to_bytes();
     Ok((parts.status, String::from_utf8_lossy(&body).into_owned()))

@@ -8,6 +8,7 @@
 
 mod auth;
 mod backup;
+mod cluster;
 mod global;
 mod snapshot;
 mod tree;
@@ -20,6 +21,7 @@ use clap::{Args, Parser, Subcommand};
 
 pub(crate) use auth::*;
 pub(crate) use backup::*;
+pub(crate) use cluster::*;
 pub(crate) use global::GlobalFlags;
 use global::int64;
 pub(crate) use snapshot::*;
@@ -51,6 +53,8 @@ pub(crate) enum Command {
     Backup(BackupGroup),
     /// Runs performance and memory checks against the cluster
     Check(CheckGroup),
+    /// Founds or recovers a cluster that has a members file
+    Cluster(ClusterGroup),
     /// Discards the history of all keys before a revision
     #[command(override_usage = "compaction [options] <revision>")]
     Compaction(Compaction),

@@ -6,6 +6,7 @@ mod auth;
 mod backup;
 mod check;
 mod child;
+mod cluster;
 mod compaction;
 mod completion;
 mod defrag;
@@ -64,6 +65,7 @@ pub(crate) async fn run(command: Command, session: &mut Session<'_, '_>) -> Resu
             CheckCommand::Datascale(args) => check::datascale(args, session).await,
             CheckCommand::Perf(args) => check::perf(args, session).await,
         },
+        Command::Cluster(group) => cluster::run(group.command, session).await,
         Command::Compaction(args) => compaction::run(args, session).await,
         Command::Completion(args) => completion::run(args, session),
         Command::Debug(debug) => match debug.command {

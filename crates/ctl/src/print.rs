@@ -16,6 +16,7 @@ mod alarm;
 mod auth;
 #[cfg(feature = "offline")]
 mod backup;
+mod cluster;
 mod directory;
 mod downgrade;
 mod endpoint;
@@ -39,6 +40,7 @@ mod watch;
 pub(crate) use auth::{Done, RolePermissions, UserRoles, open_or_closed};
 #[cfg(feature = "offline")]
 pub(crate) use backup::BackupWindows;
+pub(crate) use cluster::{ClusterOutcome, ClusterReport};
 pub(crate) use directory::{Listed, size};
 pub(crate) use downgrade::DowngradeStep;
 pub(crate) use endpoint::{EndpointHash, EndpointHealth, EndpointStatus};

@@ -315,6 +315,23 @@ impl Settings {
         ferrod_client::read_page(&config, path).await
     }
 
+    /// Posts to an HTTP page of the member at an endpoint.
+    pub(crate) async fn post_to(
+        &self,
+        endpoint: &str,
+        path: &str,
+        body: String,
+        limit: Duration,
+    ) -> Result<(u16, String), ferrod_client::internal::PageError> {
+        let config = Config {
+            endpoints: vec![endpoint.to_owned()],
+            call_timeout: Some(limit),
+            ..self.config.clone()
+        };
+        let (status, text) = ferrod_client::internal::post_page(&config, path, body).await?;
+        Ok((status.as_u16(), text))
+    }
+
     /// Creates a client for one endpoint.
     pub(crate) async fn client_of(&self, endpoint: &str) -> Result<Client, Error> {
         self.connect_to(endpoint).await.map_err(Error::Connection)

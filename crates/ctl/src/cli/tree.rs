@@ -27,6 +27,7 @@ pub(crate) const GROUPS: [(&str, &[&str]); 6] = [
         &[
             "alarm",
             "backup",
+            "cluster",
             "defrag",
             "downgrade",
             "endpoint",
@@ -116,7 +117,7 @@ pub(crate) fn tree(program: &'static str) -> clap::Command {
 fn has_command(program: &str, name: &str) -> bool {
     match program {
         ETCDCTL => ![
-            "backup", "debug", "hashkv", "ls", "migrate", "top", "tree", "undo", "usage",
+            "backup", "cluster", "debug", "hashkv", "ls", "migrate", "top", "tree", "undo", "usage",
         ]
         .contains(&name),
         ETCDUTL => [
