@@ -10,7 +10,7 @@ groups:
         # No member is left that would take a write, or writes time out at one that would while the revision stands still.
         expr: >-
           (count by (job) (up{job=~".*ferrod.*"} == 0 or etcd_server_has_leader{job=~".*ferrod.*"}
-          or last_over_time(ferrod_server_recovering[15m]))
+          or last_over_time(ferrod_server_recovering[15m]) or ferrod_server_writes_refused{cause="waiting"})
           unless count by (job) (etcd_server_has_leader == 1 unless on (job, instance)
           (ferrod_server_writes_refused == 1 or ferrod_disk_full == 1 or etcd_server_is_learner == 1 or up == 0)))
           or (count by (job) (last_over_time(etcd_server_proposals_failed_total[45s])
@@ -43,7 +43,7 @@ groups:
           summary: Writes through {{ $labels.instance }} do not complete
           description: Its /health says whether they wait for its disk, for a commit or to be applied. If it leads, all writes may wait.
       - alert: FerrodMemberNotServing
-        expr: last_over_time(ferrod_server_writes_refused{cause=~"starting|recovering"}[2m]) == 1
+        expr: last_over_time(ferrod_server_writes_refused{cause=~"starting|recovering|waiting"}[2m]) == 1
         for: 3m
         labels: {severity: warning}
         annotations:
@@ -58,6 +58,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: Start it again soon. The cluster stops when a majority of the members is down.
+      - alert: FerrodAutopilotBlocked
+        expr: max by (job, reason) (last_over_time(ferrod_autopilot_blocked{reason!="paused"}[2m])) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The members of {{ $labels.job }} do not follow the members file: {{ $labels.reason }}"
+          description: A lost member may not be replaced. "ferroctl doctor" says what to do.
       - alert: FerrodNoLeader
         expr: (etcd_server_has_leader or last_over_time(etcd_server_has_leader[45s])) == 0
         for: 1m

@@ -66,6 +66,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="FerrodAlarm"}', value: 1}
 
+  - name: all members wait without data
+    interval: 15s
+    input_series:
+      - {series: 'ferrod_server_writes_refused{job="ferrod", instance="m1", cause="waiting"}', values: 1x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="FerrodWritesRefused"}', value: 1}
+          - {labels: '{alertname="FerrodMemberNotServing"}', value: 1}
+
   - name: no quorum
     interval: 15s
     input_series:

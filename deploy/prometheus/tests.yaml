@@ -312,3 +312,18 @@ tests:
           - labels: ALERTS{alertname="FerrodQuotaRefusesWrites", alertstate="firing", job="ferrod", reason="prefix_quota", severity="critical"}
             value: 1
       - {expr: ALERTS, eval_time: 35m, exp_samples: []}
+
+  - name: the files differ across a change of the leader, and another cluster is paused
+    interval: 1m
+    input_series:
+      - {series: 'ferrod_autopilot_blocked{job="ferrod", instance="m1", reason="files-differ"}', values: 1x3 0x10}
+      - {series: 'ferrod_autopilot_blocked{job="ferrod", instance="m2", reason="files-differ"}', values: 0x3 1x3 0x6}
+      - {series: 'ferrod_autopilot_blocked{job="ferrod-2", instance="n1", reason="paused"}', values: 1x14}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: ALERTS
+        eval_time: 6m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodAutopilotBlocked", alertstate="firing", job="ferrod", reason="files-differ", severity="warning"}
+            value: 1
+      - {expr: ALERTS, eval_time: 10m, exp_samples: []}
