@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Sets up three members with TLS, adds a fourth, moves the leader, removes a member and replaces one.
+# Founds a cluster from a members file, without TLS and with it, and exchanges a member. Then loses a
+# majority, and all disks, and follows disaster.md.
 
 # shellcheck source=tests/manual/lib.sh
 source "$(dirname "$0")/lib.sh"
@@ -7,27 +8,34 @@ source "$(dirname "$0")/lib.sh"
 source "$REPOSITORY/tests/manual/three-members.sh"
 
 has_greeting() { [[ $(at "$1" get greeting --consistency=s --print-value-only) == hello ]]; }
-leads() { [[ $(at "$1" endpoint status | cut -d, -f9) == ' true' ]]; }
-has_voters() { [[ $(at 1 member list | grep ', started,.*false$' | cut -d, -f3 | sort | xargs) == "$*" ]]; }
+has_voters() { [[ $(at 2 member list | grep ', started,.*false$' | cut -d, -f3 | sort | xargs) == "$*" ]]; }
 
-lists_learner() {
-  local host
-  for host; do prints unstarted at "$host" member list; done
-}
+# The machines share one network, so only the first can listen on all addresses.
+machine 8
+sed -n '/^```yaml/,/^```/{/```/!p}' "$PAGE" >/etc/ferrod/members.yaml
+unshare --uts bash -c "hostname m1.example && source $(find_block 'ferrod --members-file')" 2>m1.log &
+for host in 2 3; do
+  ferrod --members-file=/etc/ferrod/members.yaml --name="m$host" --listen-client-urls="http://10.0.0.$host:2479" 2>"m$host.log" &
+done
+block 'init --endpoints=http:'
+prints 'm1, http://10.0.0.1:2380, http://10.0.0.1:2379' ferroctl member list
+refuses 'is not the peer URL' ferroctl cluster init
+stop_all
 
-# answers_probe ERROR HOST...: tries to add an address that is taken, which changes nothing. Members
-# check the health of the cluster first, so the error tells whether they would accept a new member.
-answers_probe() {
-  local host
-  for host in "${@:2}"; do
-    [[ $(at "$host" member add probe --learner --peer-urls=https://10.0.0.1:2380 2>&1) == *"$1"* ]] || return
-  done
-}
-
-# shellcheck disable=SC2119 # It needs no further settings.
-set_up_cluster
-for host in 1 2 3; do await has_greeting "$host"; done
+machine 9
+block 'for ca in' 2>/dev/null
+provision m4 10.0.0.4 2>/dev/null
+for host in 3 2 1; do
+  configure "$host" ETCD_BACKUP_URL=file:///var/backups/bucket
+  block '--no-block'
+done
+health() { curl --silent --cacert "$ETCDCTL_CACERT" --cert "$ETCDCTL_CERT" --key "$ETCDCTL_KEY" "https://$ADDRESS:2379/health"; }
+waits_for() { health | grep "WAITING: .*$1"; }
+await waits_for 'cluster init'
+block 'init --endpoints="https:'
 has_voters m1 m2 m3
+block 'put greeting'
+elsewhere 'ETCD_INITIAL_CLUSTER=' disaster.sh
 
 # Each port requires a certificate from its own CA.
 ask() { curl --silent --show-error --fail "$@"; }
@@ -37,49 +45,46 @@ refuses 'curl:' ask --cacert /etc/ferrod/ca.pem https://10.0.0.1:2379/health
 refuses 'curl:' ask --cacert /etc/ferrod/peer-ca.pem "${admin[@]}" https://10.0.0.1:2380/version
 await grep 'rejected connection on peer endpoint' "$MACHINE/journal"
 
-# With a longer log, the last acknowledgement of a learner does not decide whether it is in sync.
-for number in {1..20}; do at 1 put "key$number" value >/dev/null; done
-
-machine 9
-block 'provision m4' 2>/dev/null
-on 1
-await answers_probe 'Peer URLs already exists' 1 2 3
-block 'member add m4' >added
-prints 'm4=https://10.0.0.4:2380' grep ETCD_INITIAL_CLUSTER= added
-refuses 'too many learner members in cluster' at 1 member add m5 --learner --peer-urls=https://10.0.0.5:2380
-refuses 'in sync with leader' at 1 member promote "$(at 1 member list | grep unstarted | cut -d, -f1)"
-lists_learner 1 2 3
-on 4
-block 'NAME=m4'
-block 'ETCD_NAME='
-block 'systemctl enable --now ferrod'
+refuses 'does not list' at 1 member add m4 --peer-urls=https://10.0.0.4:2380
+configure 4 ETCD_BACKUP_URL=file:///var/backups/bucket
+for host in 1 2 3 4; do
+  on "$host"
+  block "echo '  m4"
+done
+block '--no-block'
 await has_greeting 4
-on 1
-block 'member list --write-out=table'
-has_voters m1 m2 m3 m4
-elsewhere 'helm upgrade' 'the page says that it was never run'
+for host in 4 3 2 1; do
+  on "$host"
+  block '/ m1:/d'
+done
+await has_voters m2 m3 m4
+await waits_for 'does not list m1'
+test -d /var/lib/ferrod/member.removed-1/db
 
-block 'move-leader'
-await leads 2
+split_page "$REPOSITORY/docs/disaster.md" "$SCRATCH/disaster"
+BLOCKS=$SCRATCH/disaster
+sed -i s/m1,m2/m3,m4/ "$(find_block --lost=)"
+for host in 1 3 4; do
+  machine "$host"
+  systemctl stop ferrod
+done
+BLOCKS='' on 2
+block 'recover --endpoints' >plan
+prints '--lost=m3,m4 --yes' cat plan
+block '--lost='
+at 2 put after recovery
+BUCKET=file:///var/backups/bucket
+is_shipped() { ferroctl backup verify "$BUCKET" | grep 'revision 1000000003 '; }
+await is_shipped
 
-block "member remove \"\$ID\""
-has_voters m1 m2 m3
-on 4
-await test ! -e "/proc/$(<"$MACHINE/pid")"
-block 'systemctl disable'
-
-on 3
-lost=$(at 1 member list | grep ', m3,')
-kill -KILL "$(<"$MACHINE/pid")"
-on 1
-await answers_probe 'unhealthy cluster' 1 2
-block 'member add m3'
-lists_learner 1 2
-on 3
-block 'rm -rf'
-await has_greeting 3
-refuses 'not supported for learner' at 3 member list
-on 1
-block '2379" member promote'
-has_voters m1 m2 m3
-[[ $(at 1 member list) != *"$lost"* ]] || fail 'm3 has kept its id'
+for host in 2 3 4; do
+  BLOCKS='' on "$host"
+  systemctl stop ferrod
+  rm -r /var/lib/ferrod/member
+  systemctl start --no-block ferrod
+done
+refuses '--ignore-backups' ferroctl cluster init --endpoints="https://$ADDRESS:2380"
+# shellcheck disable=SC2034 # The block reads them.
+DATA_DIR=/var/lib/ferrod MOMENT=''
+block 'restored-'
+for host in 2 3 4; do await has_greeting "$host"; done

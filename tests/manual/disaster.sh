@@ -7,6 +7,11 @@ source "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/manual/three-members.sh
 source "$REPOSITORY/tests/manual/three-members.sh"
 
+elsewhere 'recover --endpoints' clusters.sh
+elsewhere 'recover --lost' clusters.sh
+elsewhere 'restored-' clusters.sh
+
+restore="\$MOMENT --data-dir"
 url=file:///var/backups/bucket
 sed -i "s|s3://backups/ferrod|$url|" "$(find_block 'BUCKET=')"
 
@@ -81,7 +86,7 @@ refuses 'choose one' ferroctl backup restore "$url" --data-dir=unchosen
 MOMENT='--generation 1'
 block "verify \"\$BUCKET\" \$MOMENT" >verified
 prints ': 3 keys' cat verified
-on_each 'ferroctl backup restore' "$MOMENT"
+on_each "$restore" "$MOMENT"
 comes_back 1000000000
 clean_up
 at 1 undo meanwhile --from "$url" --generation 2 --to-revision 2 --yes
@@ -94,7 +99,7 @@ await is_shipped
 lose 2 3
 on_each 'systemctl stop'
 block 'backup list'
-on_each 'ferroctl backup restore' "--to-revision $good"
+on_each "$restore" "--to-revision $good"
 comes_back 2000000000
 clean_up
 

@@ -24,17 +24,21 @@ on() {
 
 at() { ferroctl --endpoints="https://10.0.0.$1:2379" "${@:2}"; }
 
-# set_up_cluster [SETTING...]: follows the four steps, with more lines in /etc/default/ferrod.
+# configure HOST [SETTING...]: steps 2 and 3, with more lines in /etc/default/ferrod.
+configure() {
+  on "$1"
+  block 'ETCD_NAME='
+  printf '%s\n' "${@:2}" >>/etc/default/ferrod
+}
+
+# set_up_cluster [SETTING...]: follows the four steps, without a members file.
 set_up_cluster() {
   local host
   machine 9
   block 'for ca in' 2>/dev/null
-  block 'provision()'
-  block 'provision m1' 2>/dev/null
   for host in 1 2 3; do
-    on "$host"
-    block 'ETCD_NAME='
-    printf '%s\n' "$@" >>/etc/default/ferrod
+    configure "$host" "$@"
+    block 'ETCD_INITIAL_CLUSTER='
     block '--no-block'
   done
   on 1
