@@ -12,7 +12,7 @@ has_voters() { [[ $(at 2 member list | grep ', started,.*false$' | cut -d, -f3 |
 
 # The machines share one network, so only the first can listen on all addresses.
 machine 8
-sed -n '/^```yaml/,/^```/{/```/!p}' "$PAGE" >/etc/ferrod/members.yaml
+grep --max-count=1 --after-context=4 '^voters:' "$PAGE" >/etc/ferrod/members.yaml
 unshare --uts bash -c "hostname m1.example && source $(find_block 'ferrod --members-file')" 2>m1.log &
 for host in 2 3; do
   ferrod --members-file=/etc/ferrod/members.yaml --name="m$host" --listen-client-urls="http://10.0.0.$host:2479" 2>"m$host.log" &

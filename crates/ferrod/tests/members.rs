@@ -99,11 +99,12 @@ impl Member {
     }
 }
 
-/// Writes a members file that lists only this member. All that start afterwards use it.
-fn list(dir: &Path, ports: &[Ports], number: usize) {
+/// Writes a members file with one voter. All members that start afterwards use it.
+fn list(dir: &Path, ports: &[Ports], numbers: &[usize]) {
+    let line = |number: &usize| format!("  m{number}: http://127.0.0.1:{}\n", ports[*number].1);
     let text = format!(
-        "voters: 1\nmembers:\n  m{number}: http://127.0.0.1:{}\n",
-        ports[number].1
+        "voters: 1\nmembers:\n{}",
+        String::from_iter(numbers.iter().map(line))
     );
     std::fs::write(dir.join("members.yaml"), text).unwrap();
 }
@@ -153,7 +154,7 @@ fn an_interrupted_recovery_raises_the_revision_once() {
     let marker = dir.join("m0/member/forcing");
     std::fs::write(&marker, ORDERED).unwrap();
     assert!(!start(dir, &ports, 0).process.wait().unwrap().success());
-    list(dir, &ports, 0);
+    list(dir, &ports, &[0]);
     for contents in [ORDERED, RAISING] {
         std::fs::write(&marker, contents).unwrap();
         let member = start(dir, &ports, 0);
@@ -166,16 +167,34 @@ fn an_interrupted_recovery_raises_the_revision_once() {
 
 /// covers: M-13
 #[test]
+fn a_damaged_member_that_cannot_recover_is_replaced() {
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, ports) = (dir.path(), free_ports::<2>());
+    let voter = start(dir, &ports[..1], 0);
+    voter.insist("PUT", "key", "kept");
+    drop(voter);
+    list(dir, &ports, &[0, 1]);
+    let [_voter, spare] = [0, 1].map(|number| start(dir, &ports, number));
+    let serves = |spare: &Member| insist(spare.port, "GET", "/readyz?exclude=non_learner", "");
+    serves(&spare);
+    drop(spare);
+    std::fs::remove_dir_all(dir.join("m1/member/db")).unwrap();
+    serves(&start(dir, &ports, 1));
+    assert!(dir.join("m1/member.removed-1/wal").exists());
+}
+
+/// covers: M-13
+#[test]
 fn a_cluster_moves_to_a_machine_whose_file_names_no_old_member() {
     let dir = tempfile::tempdir().unwrap();
     let (dir, ports) = (dir.path(), free_ports::<2>());
-    list(dir, &ports, 0);
+    list(dir, &ports, &[0]);
     let old = start(dir, &ports, 0);
     insist(old.port, "GET", "/livez", "");
     assert_eq!(ask(old.port, "GET", "/readyz", "").unwrap().0, 503);
     while insist(ports[0].1, "POST", "/autopilot/init", "").contains(r#""outcome":"waiting""#) {}
     old.insist("PUT", "key", "kept");
-    list(dir, &ports, 1);
+    list(dir, &ports, &[1]);
     let new = start(dir, &ports, 1);
     insist(new.port, "GET", "/readyz", "");
     assert_eq!(new.insist("GET", "key", ""), "kept");

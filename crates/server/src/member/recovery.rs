@@ -94,8 +94,12 @@ impl MemberOpener<'_> {
     /// long as it takes.
     ///
     /// # Errors
-    /// [`Error`]; also for damage, if the cluster has too few other members.
-    pub(super) async fn open(&self, marker: Option<RecoveryMarker>) -> Result<Opened, Error> {
+    /// The inner one describes damage from which it cannot recover, as in a cluster with too few other
+    /// members.
+    pub(super) async fn open(
+        &self,
+        marker: Option<RecoveryMarker>,
+    ) -> Result<Result<Opened, String>, Error> {
         let (config, dir) = (self.config, self.dir);
         force_new_cluster::check(config)?;
         let mut recovering = match marker {
@@ -117,7 +121,7 @@ impl MemberOpener<'_> {
                 )
             });
             let damage = match opened {
-                Ok(opened) => return Ok(opened),
+                Ok(opened) => return Ok(Ok(opened)),
                 Err(OpenError::Other(error)) => return Err(error),
                 Err(OpenError::Damage(damage)) => damage,
             };
@@ -127,11 +131,17 @@ impl MemberOpener<'_> {
                 && has_peers(config, dir, damage.backend_is_readable);
             let reason = ferrod_logging::error_chain(&Error::from(damage));
             if !may_recover {
-                return Err(Error::Start(format!(
+                let refusal = format!(
                     "{reason}; the data of this member are damaged, and it cannot get them from peers: go on with an intact \
                      member or a backup; {}",
                     config.directories().last_resort()
-                )));
+                );
+                // If even new files are damaged, the disk is to blame.
+                return if attempts == 1 {
+                    Ok(Err(refusal))
+                } else {
+                    Err(Error::Start(refusal))
+                };
             }
             let marker = RecoveryMarker { reason, plan: None };
             write(config, &marker)?;

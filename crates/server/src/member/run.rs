@@ -171,6 +171,16 @@ impl Runs<'_> {
             opened = opener.open(marker) => opened?,
             () = or_never(agent.as_deref().map(fate::removed_while_damaged)) => return Ok(Break(Restart::SetAside)),
         };
+        let opened = match (opened, &agent) {
+            (Ok(opened), _) => opened,
+            (Err(damage), None) => return Err(Error::Start(damage)),
+            (Err(damage), Some(agent)) => {
+                // An operator may want to salvage the data meanwhile.
+                drop(dir);
+                fate::until_dispensable(agent, &listeners, &damage, None).await?;
+                return Ok(Break(Restart::SetAside));
+            }
+        };
         let started = Started {
             config,
             listeners,
@@ -282,7 +292,7 @@ impl Runs<'_> {
         }
         match served {
             Ok(RunEnd::Stop(ended)) => service.stop(ended).await?,
-            Ok(RunEnd::Restart(_)) => service.stop(None).await?,
+            Ok(RunEnd::Restart(_)) => service.leave().await?,
             Err(_) if self.host.is_process() => {}
             // A program goes on, so the threads must end before the directory is unlocked.
             Err(_) => drop(service.close().await),

@@ -226,6 +226,13 @@ impl<'m> RunningMember<'m> {
         Ok(())
     }
 
+    /// As [`RunningMember::stop`], for a member whose running requests could only time out, because it
+    /// has no cluster any more.
+    pub(super) async fn leave(self) -> Result<(), Error> {
+        self.runtimes.abandon_requests();
+        self.stop(None).await
+    }
+
     /// Ends all threads of the member.
     ///
     /// # Errors

@@ -5,7 +5,7 @@
 
 use std::io;
 use std::net::TcpStream;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 
@@ -22,6 +22,7 @@ use ferrod_grpc::internal::{self, Worker, WorkerRuntime};
 /// The runtimes that serve clients.
 pub(crate) struct Runtimes {
     slots: Vec<RuntimeSlot>,
+    is_abrupt: Arc<AtomicBool>,
     threads: parking_lot::Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -45,6 +46,7 @@ impl Runtimes {
         workers: Vec<Arc<Worker>>,
         stop: &watch::Receiver<bool>,
     ) -> io::Result<Runtimes> {
+        let is_abrupt = Arc::new(AtomicBool::new(false));
         let mut slots = Vec::new();
         let mut threads = Vec::new();
         for (number, worker) in workers.into_iter().enumerate() {
@@ -67,6 +69,7 @@ impl Runtimes {
                 worker,
                 open,
                 stop: stop.clone(),
+                is_abrupt: is_abrupt.clone(),
             };
             let thread = std::thread::Builder::new()
                 .name(format!("serve-{number}"))
@@ -79,6 +82,7 @@ impl Runtimes {
         }
         Ok(Runtimes {
             slots,
+            is_abrupt,
             threads: parking_lot::Mutex::new(threads),
         })
     }
@@ -118,6 +122,11 @@ impl Runtimes {
         }
     }
 
+    /// Lets the stop close all connections at once.
+    pub(crate) fn abandon_requests(&self) {
+        self.is_abrupt.store(true, Ordering::Relaxed);
+    }
+
     /// Waits for the threads to end.
     pub(crate) fn join(&self) {
         for thread in self.threads.lock().drain(..) {
@@ -131,6 +140,7 @@ impl Runtimes {
 struct ConnectionLoop {
     worker: Arc<Worker>,
     open: Arc<AtomicUsize>,
+    is_abrupt: Arc<AtomicBool>,
     stop: watch::Receiver<bool>,
 }
 
@@ -168,7 +178,7 @@ impl ConnectionLoop {
         }
         // Connections that were not served yet are closed, or the loop below would wait for them.
         drop(inbox);
-        while self.open.load(Ordering::Relaxed) > 0 {
+        while self.open.load(Ordering::Relaxed) > 0 && !self.is_abrupt.load(Ordering::Relaxed) {
             tokio::time::sleep(std::time::Duration::from_millis(5)).await;
         }
     }

@@ -126,8 +126,9 @@ async fn survive(agent: &Agent, surveyor: &Surveyor<'_>, command: &Command) -> C
     if let Err(refusal) = check_recovery(&round.survey, &command.lost) {
         return report(&round, Refused, refusal);
     }
+    let checked = forcing::check_tail(&agent.config, &round.survey.own).await;
     // No wait separates the marker from the order, because the caller may hang up at any wait.
-    if let Err(error) = forcing::mark(&agent.config) {
+    if let Err(error) = checked.and_then(|()| forcing::mark(&agent.config)) {
         return report(&round, Refused, error_chain(&error));
     }
     agent.order(acting);

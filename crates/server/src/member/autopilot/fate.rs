@@ -133,9 +133,11 @@ pub(in crate::member) async fn gives_up_half(
     }
 }
 
-/// Waits until the cluster has a quorum without this member. `log` is the owner of its log, which a wrong
-/// `--wal-dir` may have taken from another member.
-async fn until_dispensable(
+/// Waits until the cluster has a quorum without this member, whose data are unusable.
+///
+/// # Errors
+/// If its `log` is that of another member, because of a wrong `--wal-dir`.
+pub(in crate::member) async fn until_dispensable(
     agent: &Agent,
     listeners: &Listeners,
     reason: &str,

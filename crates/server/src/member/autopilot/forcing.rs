@@ -19,10 +19,12 @@ use ferrod_mvcc::backend::Backend;
 use ferrod_node::{
     ConfState, DurableLog, HardState, LogBatch, LogIndex, MemberId, ReadyNumber, SnapshotMeta, Term,
 };
+use ferrod_replica::internal::autopilot::Standing;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
 use crate::member::open::{Opened, log_options};
+use crate::member::recovery::force_new_cluster::check_log;
 
 const FILE: StateFile = StateFile::named(layout::FORCING);
 /// Clients may have seen revisions that are lost. They must never see them with other contents.
@@ -34,6 +36,22 @@ struct Marker {
     revision: Option<i64>,
 }
 
+/// Finds what would stop the forced start, while the operator still listens.
+pub(super) async fn check_tail(config: &Config, own: &Standing) -> Result<(), Error> {
+    let Some(data) = own
+        .data
+        .as_ref()
+        .filter(|data| data.last_index > data.applied)
+    else {
+        return Ok(());
+    };
+    let (wal, id, applied) = (config.wal_dir(), own.id, data.applied);
+    let check = move || check_log(&ferrod_node::dump(&RealDisk, &wal).log, id, applied);
+    tokio::task::spawn_blocking(check)
+        .await
+        .map_err(|source| Error::system("read the log", source))?
+}
+
 /// Records the operator's decision. After an error, no later start acts on it.
 pub(super) fn mark(config: &Config) -> Result<(), Error> {
     write(config, None).inspect_err(|_| drop(unmark(config)))
@@ -43,7 +61,7 @@ pub(super) fn is_marked(config: &Config) -> Result<bool, Error> {
     std::fs::exists(FILE.path(&config.member_dir())).map_err(failed("read", config))
 }
 
-pub(super) fn unmark(config: &Config) -> Result<(), Error> {
+pub(in crate::member) fn unmark(config: &Config) -> Result<(), Error> {
     match is_marked(config)? {
         true => FILE
             .remove(&config.member_dir())

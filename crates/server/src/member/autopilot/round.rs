@@ -205,6 +205,9 @@ fn describe(standing: &Standing) -> String {
     let Some(data) = &standing.data else {
         return "empty".to_owned();
     };
+    if data.cluster == 0 {
+        return "its data are unusable".to_owned();
+    }
     let role = match data.roster.present.get(&standing.id) {
         _ if data.leader == Some(standing.id) => "leader",
         Some(own) if own.is_learner => "learner",

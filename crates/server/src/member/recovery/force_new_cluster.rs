@@ -1,12 +1,16 @@
 //! `--force-new-cluster`: the only member that is left of a cluster becomes a cluster of its own.
 
 use ferrod_config::Config;
-use ferrod_node::{ConfState, DurableLog, MemberId, OpenedLog, StartingPoint};
+use ferrod_node::{
+    ConfChangeKind, ConfState, DurableLog, LogIndex, MemberId, OpenedLog, RecoveredLog,
+    StartingPoint,
+};
 use ferrod_recovery::internal::{MemberCondition, Permission, Purpose};
 use ferrod_replica::to_conf_change;
 use ferrod_store::{Member, MemberChange};
 
 use crate::error::Error;
+use crate::member::autopilot::forcing;
 use crate::member::open::texts;
 
 /// Refuses the flag for a member whose data may not found a cluster.
@@ -30,6 +34,27 @@ pub(super) fn check(config: &Config) -> Result<(), Error> {
     )))
 }
 
+/// Refuses a log that ends with the removal of its own member. Forcing would commit that, and no id
+/// can be added twice.
+///
+/// # Errors
+/// With the way out.
+pub(in crate::member) fn check_log(
+    log: &RecoveredLog,
+    local: MemberId,
+    applied: LogIndex,
+) -> Result<(), Error> {
+    let unapplied = log.entries().iter().filter(|entry| entry.index > applied);
+    let mut changes = unapplied.filter_map(|entry| entry.change());
+    if changes.any(|change| change.kind == ConfChangeKind::Remove && change.member == local) {
+        return Err(Error::Start(format!(
+            "the log of member {local} holds its own removal: stop it and name it in --lost, or save its data with \
+             `ferroctl snapshot save --data-dir` and restore them"
+        )));
+    }
+    Ok(())
+}
+
 /// Appends the removal of all other members to the log. Their ids are never used again.
 ///
 /// # Errors
@@ -41,6 +66,12 @@ pub(in crate::member) fn force_new_cluster(
     from: &StartingPoint,
 ) -> Result<(), Error> {
     let local = MemberId(opened.identity.member);
+    if config.members_file.is_some()
+        && let Err(refusal) = check_log(&opened.recovered, local, from.applied)
+    {
+        forcing::unmark(config)?;
+        return Err(refusal);
+    }
     let changes = |conf: &ConfState| {
         let changes = member_changes(local, conf, || texts(&config.advertise_peer_urls));
         changes
@@ -98,6 +129,20 @@ fn member_changes(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_member_whose_removal_is_pending_cannot_survive() {
+        let mut log = RecoveredLog::default();
+        let removal = ferrod_node::Entry {
+            index: LogIndex(1),
+            term: ferrod_node::Term(1),
+            kind: ferrod_node::EntryKind::ConfChange,
+            payload: to_conf_change(0, &MemberChange::Remove(2)).encode(),
+        };
+        log.push_entry(removal).unwrap();
+        let may = |id, applied| check_log(&log, MemberId(id), LogIndex(applied)).is_ok();
+        assert_eq!([may(2, 0), may(3, 0), may(2, 1)], [false, true, true]);
+    }
 
     /// covers: M-08, R-054
     #[test]

@@ -14,9 +14,12 @@ use ferrod_wal::Identity;
 /// tell.
 pub(super) fn has_peers(config: &Config, dir: &DataDir, backend_is_readable: bool) -> bool {
     let evidence = LocalEvidence::gather(config, dir, backend_is_readable);
-    evidence
-        .voters
-        .is_some_and(|voters| voters >= RECOVERY_VOTERS_MIN)
+    // With a members file, a member that has lost its identity gets a new one.
+    let keeps_id = evidence.identity.is_some() || config.members_file.is_none();
+    keeps_id
+        && evidence
+            .voters
+            .is_some_and(|voters| voters >= RECOVERY_VOTERS_MIN)
 }
 
 /// What this member can read about its cluster from its own disk and configuration.
