@@ -86,7 +86,10 @@ impl MembersFile {
         if text.contains('\0') {
             return Err("it contains zero bytes; save it as UTF-8".to_owned());
         }
-        let root = yaml::parse_strictly(&text).map_err(|error| error.to_string())?;
+        let root = yaml::parse_strictly(&text).map_err(|error| match text.contains('\u{a0}') {
+            true => format!("{error}; replace its no-break spaces with plain ones"),
+            false => error.to_string(),
+        })?;
         let keys = match &*root {
             YamlValue::Section(keys) => keys,
             YamlValue::Null => return Err("it is empty".to_owned()),

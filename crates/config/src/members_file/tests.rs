@@ -85,6 +85,7 @@ fn an_error_names_the_file_and_the_cause() {
         ("replace-after: 600", "with a unit"),
         ("replace-after: -1s", "with a unit"),
         ("paused:", "paused has no value"),
+        ("paused:\u{a0}true\n", "no-break"),
         ("paused: maybe", "true or false"),
         ("avoid-leader: [m9]", "\"m9\", which is not"),
         ("---\npaused: true", "second document"),
