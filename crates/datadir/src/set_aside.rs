@@ -12,7 +12,7 @@ use ferrod_env::files::sync_dir;
 use crate::claim::{lock, make};
 use crate::directories::Directories;
 use crate::error::Error;
-use crate::layout::{LOCK_FILE, REMOVED, REMOVING};
+use crate::layout::{REMOVED, REMOVING};
 
 /// Sets the data aside, and returns where they are. Nobody may have the directories open.
 ///
@@ -62,7 +62,12 @@ fn move_log(wal: &Path, kept: &Path) -> Result<(), Error> {
     make(kept)?;
     let entries = fs::read_dir(wal).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     for entry in entries.map_err(|error| Error::file("open", wal, error))? {
-        if entry.path().is_file() && entry.file_name() != LOCK_FILE {
+        // The operator may keep other files there.
+        if entry
+            .path()
+            .extension()
+            .is_some_and(|it| it == "wal" || it == "tmp" || it == "free")
+        {
             rename(&entry.path(), &kept.join(entry.file_name()))?;
         }
     }
@@ -107,8 +112,9 @@ mod tests {
         let fill = |folder: &str, text: &str| {
             for dir in [dirs.data_dir.join(folder), dirs.wal_dir()] {
                 fs::create_dir_all(&dir).unwrap();
-                fs::write(dir.join("recovering"), text).unwrap();
+                fs::write(dir.join("1.wal"), text).unwrap();
             }
+            fs::write(dirs.data_dir.join(folder).join("recovering"), "").unwrap();
         };
         fill("member", "1");
         assert!(!is_vacant(&dirs).unwrap());
@@ -121,7 +127,7 @@ mod tests {
         for (dir, number) in [("data", "1"), ("log", "1"), ("data", "2"), ("log", "2")] {
             let path = root
                 .path()
-                .join(format!("{dir}/member.removed-{number}/recovering"));
+                .join(format!("{dir}/member.removed-{number}/1.wal"));
             assert_eq!(fs::read_to_string(path).unwrap(), number);
         }
         assert!(is_vacant(&dirs).unwrap());
