@@ -13,8 +13,9 @@ const FAMILIES: [&str; 4] = ["etcd_", "ferrod_", "grpc_server_", "process_"];
 /// Labels that Prometheus adds, or that each histogram has.
 const ALWAYS: [&str; 3] = ["job", "instance", "le"];
 
-/// These have series only in a mixed cluster, or with rules for prefixes. Other tests check them.
-const OPTIONAL: [&str; 2] = [
+/// These have series only in a mixed cluster, with a members file, or with rules for prefixes. Other tests check them.
+const OPTIONAL: [&str; 3] = [
+    "ferrod_autopilot_blocked",
     "ferrod_server_etcd_member_differs",
     "ferrod_prefix_quota_used_ratio",
 ];
