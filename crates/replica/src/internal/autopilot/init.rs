@@ -52,13 +52,10 @@ pub enum InitRefusal {
 }
 
 impl InitRefusal {
-    /// Whether it is worth asking again, because processes may still be starting.
+    /// Whether it is worth asking again, because processes may still be starting, or a bucket be slow.
     #[must_use]
     pub fn may_pass(&self) -> bool {
-        !matches!(
-            self,
-            InitRefusal::HasBackups(_) | InitRefusal::UnreadableBackups(_)
-        )
+        !matches!(self, InitRefusal::HasBackups(_))
     }
 }
 
