@@ -88,7 +88,7 @@ pub fn plan_recovery(survey: &Survey) -> Result<RecoveryPlan, RecoverRefusal> {
     )?;
 
     // A member that an earlier recovery has left behind may have the highest term.
-    let counts = |id| !is_removed(survey, id) || Mutant::RemovedSurvives.is_on();
+    let counts = |id| !survey.is_removed(id) || Mutant::RemovedSurvives.is_on();
     let members: Vec<_> = survey
         .holders()
         .filter(|(member, _)| counts(member.id) && survey.listing.other_owner(member).is_none())
@@ -138,12 +138,6 @@ fn rank(member: &Standing, data: &Holdings) -> impl Ord {
     )
 }
 
-fn is_removed(survey: &Survey, id: MemberId) -> bool {
-    survey
-        .holders()
-        .any(|(_, data)| data.roster.removed.contains(&id))
-}
-
 /// A listed process may be a member of which nobody here has heard, and an unlisted member still votes.
 fn silent_names(survey: &Survey) -> BTreeSet<String> {
     let answers_as = |url: &str, name: &str| {
@@ -159,7 +153,7 @@ fn silent_names(survey: &Survey) -> BTreeSet<String> {
     }
     for (id, entry) in survey.holders().flat_map(|(_, data)| &data.roster.present) {
         let name = survey.listing.name_of(*id, entry);
-        let is_accounted_for = is_removed(survey, *id)
+        let is_accounted_for = survey.is_removed(*id)
             || survey.holders().any(|(holder, _)| holder.id == *id)
             || entry.peer_urls.iter().any(|url| answers_as(url, &name));
         if !is_accounted_for && !Mutant::UnlistedNotLost.is_on() {

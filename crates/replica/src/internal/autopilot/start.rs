@@ -73,10 +73,12 @@ impl StartCheck {
         self.held = by_rivals(&rivals)
             .or_else(|| by_removal(id, &fellows))
             .or(earlier);
-        let actor = fellows
-            .iter()
-            .find(|(other, _)| other.is_acting && other.id != id);
-        let recovery = actor.map(|(other, _)| Hold::Recovery(other.name.clone()));
+        let is_fellow = |name: &&String| fellows.iter().any(|(other, _)| other.name == **name);
+        let recovery = survey
+            .other_actors()
+            .find(is_fellow)
+            .cloned()
+            .map(Hold::Recovery);
         self.held.clone().or(recovery).map_or(Fate::Run, Fate::Hold)
     }
 }

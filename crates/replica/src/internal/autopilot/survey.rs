@@ -124,12 +124,22 @@ impl Survey {
         std::iter::once(&self.own).chain(self.others().map(|(_, other)| other))
     }
 
-    /// The names of the other processes that carry out a command.
+    /// The names of the other processes that carry out a command. A survivor that was interrupted and then
+    /// removed will never finish its own, so nobody waits for it.
     pub(super) fn other_actors(&self) -> impl Iterator<Item = &String> {
-        let acting = self
-            .others()
-            .filter(|(_, other)| other.is_acting && !AutopilotMutant::TwoCommandsAtOnce.is_on());
-        acting.map(|(_, other)| &other.name)
+        let acts = |other: &&Standing| {
+            other.is_acting && !self.is_removed(other.id) && !self.is_stranger(other)
+        };
+        let acting = self.others().map(|(_, other)| other).filter(acts);
+        acting
+            .filter(|_| !AutopilotMutant::TwoCommandsAtOnce.is_on())
+            .map(|other| &other.name)
+    }
+
+    /// Whether anybody has applied the removal of this member.
+    pub(super) fn is_removed(&self, id: MemberId) -> bool {
+        self.holders()
+            .any(|(_, data)| data.roster.removed.contains(&id))
     }
 
     /// All that have data, including this process. Another cluster with another file is left out:
