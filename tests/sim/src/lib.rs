@@ -10,12 +10,14 @@
 //! backend is the one in memory, whose commits are atomic like LMDB's. `world/heal.rs` simulates
 //! how a damaged member asks the others; the node judges their answers.
 //!
-//! Each seed also runs a second, small simulation, in which members differ (`verdicts.rs`).
+//! Each seed also runs two small simulations: one in which members differ (`verdicts.rs`), and one in
+//! which they follow a members file (`membership.rs`).
 //!
 //! Reading order: `plan.rs`, `world.rs`, `world/members.rs`, `invariants.rs`.
 
 mod host;
 mod invariants;
+mod membership;
 mod plan;
 mod recorder;
 mod run;

@@ -1,16 +1,18 @@
 //! Runs seeds and reports the results.
 
 use std::ops::Range;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, UnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_env::Mutant;
 use ferrod_harness::check::history::Summary;
 use ferrod_harness::clock::now;
+use ferrod_replica::internal::autopilot::AutopilotMutant;
 use ferrod_replica::internal::referee::RefereeMutant;
 use parking_lot::Mutex;
 
+use super::membership::{self, Events, MandateMutant};
 use super::plan::Plan;
 use super::trace::Trace;
 use super::verdicts::{self, TABLE_MUTANTS, TableMutant};
@@ -40,6 +42,9 @@ pub struct Options {
     /// Runs each seed twice and compares
     #[arg(long)]
     pub twice: bool,
+    /// Runs only the simulation of the members file, or only its mutants
+    #[arg(long)]
+    pub membership: bool,
     /// Switches a mutant on, a bug that some seed must find: its name, or `all`; only in builds
     /// with feature `mutants`
     #[arg(long)]
@@ -84,7 +89,7 @@ struct Finished {
 /// The first broken promise, with the command that repeats the run.
 pub fn run(options: &Options) -> Result<()> {
     if let Some(name) = &options.mutants {
-        return find_mutants(name, options.minutes.unwrap_or(3), options.jobs);
+        return find_mutants(name, options);
     }
     let seeds = match (options.seed, &options.seeds) {
         (Some(seed), _) => seed..seed + 1,
@@ -105,9 +110,8 @@ pub fn run(options: &Options) -> Result<()> {
         if failure.lock().is_some() || limit.is_some_and(|limit| now() - began >= limit) {
             return false;
         }
-        match check(seed, options) {
-            Ok(finished) => total.lock().add(&finished),
-            Err(error) => *failure.lock() = Some(error),
+        if let Err(error) = check_all(seed, options, &total) {
+            *failure.lock() = Some(error);
         }
         true
     });
@@ -132,6 +136,20 @@ fn in_parallel<T: Send>(
             scope.spawn(|| while next().is_some_and(&work) {});
         }
     });
+}
+
+/// Runs a seed in each simulation that is wanted.
+fn check_all(seed: u64, options: &Options, total: &Mutex<Total>) -> Result<()> {
+    let events = follow_file(seed, None, options.trace && options.seed.is_some())
+        .with_context(|| format!("the members file breaks a promise; to repeat: cargo xtask sim --membership --seed {seed} --trace"))?;
+    for (event, count) in events {
+        *total.lock().events.entry(event).or_default() += count;
+    }
+    if !options.membership {
+        let finished = check(seed, options)?;
+        total.lock().add(&finished);
+    }
+    Ok(())
 }
 
 /// Runs a seed once or twice.
@@ -170,12 +188,16 @@ fn check(seed: u64, options: &Options) -> Result<Finished> {
 /// Switches each mutant on and runs seeds until one finds it.
 ///
 /// covers: C-12, P-L-02
-fn find_mutants(name: &str, minutes: u64, jobs: Option<usize>) -> Result<()> {
+fn find_mutants(name: &str, options: &Options) -> Result<()> {
+    let (minutes, jobs) = (options.minutes.unwrap_or(3), options.jobs);
     ensure!(
         cfg!(feature = "mutants"),
         "this build has no mutants; use `cargo xtask sim --mutants`"
     );
-    let is_chosen = |mutant: &AnyMutant| name == "all" || mutant.name() == name;
+    let is_chosen = |mutant: &AnyMutant| {
+        let is_of_membership = matches!(mutant, AnyMutant::Autopilot(_) | AnyMutant::Mandate(_));
+        (name == "all" && (is_of_membership || !options.membership)) || mutant.name() == name
+    };
     let chosen: Vec<AnyMutant> = AnyMutant::all().filter(is_chosen).collect();
     ensure!(
         !chosen.is_empty(),
@@ -217,12 +239,14 @@ fn find_mutants(name: &str, minutes: u64, jobs: Option<usize>) -> Result<()> {
     Ok(())
 }
 
-/// A mutant of either simulation.
+/// A mutant of any simulation.
 #[derive(Clone, Copy)]
 enum AnyMutant {
     Cluster(Mutant),
     Referee(RefereeMutant),
     Table(TableMutant),
+    Autopilot(AutopilotMutant),
+    Mandate(MandateMutant),
 }
 
 impl AnyMutant {
@@ -231,40 +255,55 @@ impl AnyMutant {
         of_cluster
             .chain(RefereeMutant::ALL.map(AnyMutant::Referee))
             .chain(TABLE_MUTANTS.map(AnyMutant::Table))
+            .chain(AutopilotMutant::ALL.map(AnyMutant::Autopilot))
+            .chain(MandateMutant::ALL.map(AnyMutant::Mandate))
     }
 
     fn name(self) -> String {
         match self {
             AnyMutant::Cluster(mutant) => format!("{mutant:?}"),
             AnyMutant::Referee(mutant) => format!("{mutant:?}"),
+            AnyMutant::Autopilot(mutant) => format!("{mutant:?}"),
+            AnyMutant::Mandate(mutant) => format!("{mutant:?}"),
             AnyMutant::Table((doubt, purpose)) => format!("{doubt:?}May{purpose:?}"),
         }
     }
 
     fn violation(self, seed: u64) -> Option<String> {
-        let of_table = match self {
+        let error = match self {
             AnyMutant::Cluster(_) => return once(seed, false, false).verdict.err(),
-            AnyMutant::Referee(_) => None,
-            AnyMutant::Table(mutant) => Some(mutant),
+            AnyMutant::Referee(_) => compare_members(seed, None, false).err(),
+            AnyMutant::Table(mutant) => compare_members(seed, Some(mutant), false).err(),
+            AnyMutant::Autopilot(_) => follow_file(seed, None, false).err(),
+            AnyMutant::Mandate(mutant) => follow_file(seed, Some(mutant), false).err(),
         };
-        Some(compare_members(seed, of_table, false).err()?.to_string())
+        Some(error?.to_string())
     }
 }
 
 fn compare_members(seed: u64, mutant: Option<TableMutant>, aloud: bool) -> Result<()> {
-    let outcome = catch_unwind(|| verdicts::run(seed, mutant, aloud));
-    outcome.unwrap_or_else(|panic| anyhow::bail!("a panic: {}", message(&*panic)))
+    without_panic(|| verdicts::run(seed, mutant, aloud))
+}
+
+fn follow_file(seed: u64, mutant: Option<MandateMutant>, aloud: bool) -> Result<Events> {
+    without_panic(|| membership::run(seed, mutant, aloud))
+}
+
+fn without_panic<T>(run: impl FnOnce() -> Result<T> + UnwindSafe) -> Result<T> {
+    catch_unwind(run).unwrap_or_else(|panic| anyhow::bail!("a panic: {}", message(&*panic)))
 }
 
 #[cfg(feature = "mutants")]
 fn activate(mutant: AnyMutant) {
-    let (of_cluster, of_referee) = match mutant {
-        AnyMutant::Cluster(mutant) => (Some(mutant), None),
-        AnyMutant::Referee(mutant) => (None, Some(mutant)),
-        AnyMutant::Table(_) => (None, None),
-    };
-    ferrod_env::activate(of_cluster);
-    RefereeMutant::activate(of_referee);
+    ferrod_env::activate(None);
+    RefereeMutant::activate(None);
+    AutopilotMutant::activate(None);
+    match mutant {
+        AnyMutant::Cluster(mutant) => ferrod_env::activate(Some(mutant)),
+        AnyMutant::Referee(mutant) => RefereeMutant::activate(Some(mutant)),
+        AnyMutant::Autopilot(mutant) => AutopilotMutant::activate(Some(mutant)),
+        AnyMutant::Table(_) | AnyMutant::Mandate(_) => {}
+    }
 }
 
 /// Without feature `mutants` there is nothing to switch.
@@ -323,6 +362,8 @@ struct Total {
     elections: usize,
     counts: Counts,
     summary: Summary,
+    /// Those of the simulation of the members file.
+    events: Events,
 }
 
 impl Total {
@@ -357,6 +398,10 @@ impl Total {
     }
 
     fn print(&self, took: Duration) {
+        println!("with a members file: {:?}", self.events);
+        if self.seeds == 0 {
+            return;
+        }
         let speed = self.time.as_secs_f64() / took.as_secs_f64().max(1e-9);
         println!(
             "{} seeds, {} steps, {:.1} cluster-hours in {:.1} s ({speed:.0} to 1): {} troubles, {} crashes, {} elections, \
