@@ -1,4 +1,4 @@
-//! Flags that are set by environment variables, `ETCDCTL_*`.
+//! Flags that are set by environment variables, `ETCDCTL_*` and `FERROCTL_*`.
 
 use std::ffi::OsString;
 
@@ -6,6 +6,23 @@ use crate::log_line::{LineLevel, about_variable};
 use crate::syntax::{ParsedCommand, ParsedFlag};
 
 const PREFIX: &str = "ETCDCTL_";
+
+/// Defaults of flags: the group of commands, the flag, and its variable. With them, one environment
+/// serves the client port, the peer port and the bucket, as it must in a container without a shell.
+const DEFAULTS: [(&str, &str, &str); 8] = [
+    ("cluster", "endpoints", "FERROCTL_PEER_ENDPOINTS"),
+    ("cluster", "cacert", "FERROCTL_PEER_CACERT"),
+    ("cluster", "cert", "FERROCTL_PEER_CERT"),
+    ("cluster", "key", "FERROCTL_PEER_KEY"),
+    ("backup", "backup-endpoint", "FERROCTL_BACKUP_ENDPOINT"),
+    ("backup", "backup-ca-file", "FERROCTL_BACKUP_CA_FILE"),
+    ("backup", "backup-key-file", "FERROCTL_BACKUP_KEY_FILE"),
+    (
+        "backup",
+        "backup-machine-credentials",
+        "FERROCTL_BACKUP_MACHINE_CREDENTIALS",
+    ),
+];
 
 /// etcdctl prints this text with the doubled parenthesis.
 const CONFLICT: &str = "conflicting environment variable is shadowed by corresponding command-line flag \
@@ -38,6 +55,26 @@ impl Environment {
     pub(crate) fn get(&self, name: &str) -> &str {
         let found = self.0.iter().rfind(|(known, _)| known == name);
         found.map_or("", |(_, value)| value.as_str())
+    }
+
+    /// Adds the [`DEFAULTS`] that the command line lacks. Either hides the flag's `ETCDCTL_` variable,
+    /// which is meant for the client port.
+    pub(crate) fn add_defaults(&mut self, line: &mut ParsedCommand<'_>) {
+        for (group, flag, name) in DEFAULTS {
+            if line.path.names().next() != Some(group) || line.path.long_flag(flag).is_none() {
+                continue;
+            }
+            if !line.has_flag(flag) && !self.get(name).is_empty() {
+                line.add_flag(ParsedFlag {
+                    name: flag.to_owned(),
+                    value: self.get(name).into(),
+                });
+            }
+            if line.has_flag(flag) {
+                let hidden = variable(flag);
+                self.0.retain(|(name, _)| *name != hidden);
+            }
+        }
     }
 
     /// Finds the variables for the global flags of the command.

@@ -67,14 +67,15 @@ fn report(program: &str, error: &Error, terminal: &mut Terminal<'_>) -> io::Resu
 fn run_command(
     program: &'static str,
     words: &[OsString],
-    environment: Environment,
+    mut environment: Environment,
     terminal: &mut Terminal<'_>,
 ) -> Result<(), Error> {
     let tree = cli::tree(program);
-    let line = ParsedCommand::parse(&tree, words).map_err(|message| {
+    let mut line = ParsedCommand::parse(&tree, words).map_err(|message| {
         let usage = format!("Run '{program} --help' for usage.\n");
         Error::Syntax { message, usage }
     })?;
+    environment.add_defaults(&mut line);
     let syntax = |message| Error::Syntax {
         message,
         usage: help::usage(&line.path),

@@ -28,10 +28,18 @@ struct Backup {
 
 /// Returns all output, as an error if the command fails.
 fn ferroctl(words: &[&str]) -> Result<String, String> {
+    ferroctl_with(Environment::default(), &[], words)
+}
+
+fn ferroctl_with(environment: Environment, input: &[u8], words: &[&str]) -> Result<String, String> {
     let (mut output, mut errors) = (Vec::new(), Vec::new());
     let words = ["ferroctl"].iter().chain(words).map(OsString::from);
-    let terminal = Terminal::new(std::io::empty(), &mut output, &mut errors);
-    let code = ferrod_ctl::run(words.collect::<Vec<_>>(), Environment::default(), terminal);
+    let terminal = Terminal::new(
+        std::io::Cursor::new(input.to_vec()),
+        &mut output,
+        &mut errors,
+    );
+    let code = ferrod_ctl::run(words.collect::<Vec<_>>(), environment, terminal);
     let text = String::from_utf8([errors, output].concat()).unwrap();
     if code == 0 { Ok(text) } else { Err(text) }
 }
@@ -412,6 +420,57 @@ fn the_place_must_have_one_cluster_or_be_told_which() {
         ],
     );
     assert_has(&occupied.unwrap_err(), &["not empty"]);
+}
+
+#[test]
+fn a_variable_names_the_key_file_unless_the_flag_does() {
+    let backup = Backup::unpack("encrypted");
+    let verify = |more: &[&str]| {
+        let key = ("FERROCTL_BACKUP_KEY_FILE".into(), backup.path("key").into());
+        let url = backup.url();
+        let words = [&["backup", "verify", &url], more].concat();
+        ferroctl_with(Environment::new([key]), &[], &words)
+    };
+    assert_has(&verify(&[]).unwrap(), &["Verified revision 11"]);
+    let refusal = verify(&["--backup-key-file=other.key"]).unwrap_err();
+    assert_has(&refusal, &["other.key"]);
+}
+
+#[test]
+fn a_file_is_restored_from_standard_input_only_if_it_is_whole() {
+    let backup = Backup::unpack("plain");
+    backup.run("export", &[&backup.path("file")]).unwrap();
+    let (file, dir) = (fs::read(backup.path("file")).unwrap(), backup.path("new"));
+    let words = ["snapshot", "restore", "-", "--data-dir", &dir];
+    let restore = |input: &[u8]| ferroctl_with(Environment::default(), input, &words);
+    assert_has(&restore(&[]).unwrap_err(), &["standard input is empty"]);
+    restore(&file[..file.len() - 32]).unwrap_err();
+    restore(&file[..file.len() / 2]).unwrap_err();
+    assert!(!Path::new(&dir).exists());
+    restore(&file).unwrap();
+    assert_has(
+        &ferroctl(&["snapshot", "status", &dir]).unwrap(),
+        &[", 11, "],
+    );
+}
+
+#[test]
+fn a_directory_stands_for_the_newest_backup_of_its_only_cluster() {
+    let backup = Backup::unpack("plain");
+    let path = |name: &str| backup.path(&format!("out/ferrod-{name}"));
+    backup
+        .run("export", &[&path("c1-20261219T030000Z.db")])
+        .unwrap();
+    for other in ["c1-20261218T030000Z.db", "c1-a7.part", "c1-copy.db"] {
+        fs::write(path(other), "").unwrap();
+    }
+    let status = || ferroctl(&["snapshot", "status", &backup.path("out")]);
+    assert_has(&status().unwrap(), &["c1-20261219T030000Z.db", ", 11, "]);
+    fs::write(path("c2-20261220T030000Z.db"), "").unwrap();
+    assert_has(
+        &status().unwrap_err(),
+        &["several clusters", "c1-20261219", "c2-20261220"],
+    );
 }
 
 #[test]

@@ -42,6 +42,10 @@ impl<'a> ParsedCommand<'a> {
         self.sorted.flags.iter().any(|flag| flag.name == name)
     }
 
+    pub(crate) fn add_flag(&mut self, flag: ParsedFlag) {
+        self.sorted.flags.push(flag);
+    }
+
     /// Number of arguments before a bare `--`, if there is one.
     pub(crate) fn dash(&self) -> Option<usize> {
         self.sorted.dash

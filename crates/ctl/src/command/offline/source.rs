@@ -1,8 +1,10 @@
-//! The argument of `snapshot restore` and `snapshot status`: a file, or a stopped member.
+//! The argument of `snapshot restore` and `snapshot status`: a file, a directory of scheduled
+//! backups, standard input, or a stopped member.
 
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::File;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use ferrod_datadir::Directories;
@@ -14,6 +16,9 @@ use crate::{Error, Terminal, temporary};
 /// Where a backup comes from.
 pub(super) enum BackupSource {
     File(PathBuf),
+    /// The newest file in a directory of scheduled backups.
+    Newest(PathBuf),
+    Input,
     DataDir(PathBuf),
 }
 
@@ -30,11 +35,17 @@ pub(super) enum BackupFile {
 impl BackupSource {
     /// `operation` is named in the error if there is nothing at this path.
     pub(super) fn find(operation: &'static str, word: &OsStr) -> Result<BackupSource, Error> {
+        if word == "-" && !Path::new(word).exists() {
+            return Ok(BackupSource::Input);
+        }
         if let Some(dir) = ferrod_datadir::meant_by(Path::new(word)) {
             return Ok(BackupSource::DataDir(dir));
         }
         let path = existing(operation, word)?;
         if path.is_dir() {
+            if let Some(file) = newest_in(path)? {
+                return Ok(BackupSource::Newest(file));
+            }
             return Err(Error::Failed(format!(
                 "{} is neither a backup nor a data directory of ferrod: {}",
                 path.display(),
@@ -44,33 +55,55 @@ impl BackupSource {
         Ok(BackupSource::File(path.to_owned()))
     }
 
-    /// Makes the backup of a stopped member in the directory `scratch`, or in that for temporary files.
+    /// Writes what is no file yet to the directory `scratch`, or to that for temporary files.
     pub(super) fn into_file(
         self,
         scratch: Option<&Path>,
         terminal: &mut Terminal<'_>,
     ) -> Result<BackupFile, Error> {
-        let dir = match self {
-            BackupSource::File(path) => return Ok(BackupFile::Given(path)),
-            BackupSource::DataDir(dir) => dir,
-        };
-        let scratch = match scratch {
+        match self {
+            BackupSource::File(path) => Ok(BackupFile::Given(path)),
+            BackupSource::Newest(path) => {
+                terminal.complain(format_args!("The newest backup is {}\n", path.display()))?;
+                Ok(BackupFile::Given(path))
+            }
+            BackupSource::Input => BackupFile::make(scratch, |_, file, path| {
+                terminal.announce("reading the backup from standard input")?;
+                let copied = terminal
+                    .take_input()
+                    .map_or(Ok(0), |mut input| io::copy(&mut input, file));
+                match copied.map_err(failed("copy standard input to", path))? {
+                    0 => Err(Error::Failed("standard input is empty".to_owned())),
+                    _ => Ok(()),
+                }
+            }),
+            BackupSource::DataDir(data_dir) => BackupFile::make(scratch, |scratch, file, path| {
+                let dirs = Directories {
+                    data_dir,
+                    wal_dir: None,
+                };
+                let member = stopped::copy(&dirs, scratch, terminal)?;
+                member.back_up(|piece| file.write_all(piece).map_err(failed("write", path)))?;
+                Ok(())
+            }),
+        }
+    }
+}
+
+impl BackupFile {
+    /// `fill` gets a new directory in `parent`, and an empty file there with its path.
+    fn make(
+        parent: Option<&Path>,
+        fill: impl FnOnce(&Path, &mut File, &Path) -> Result<(), Error>,
+    ) -> Result<BackupFile, Error> {
+        let dir = match parent {
             Some(parent) => ScratchDir::new(parent)?,
             None => ScratchDir::new(&temporary::directory()?)?,
         };
-        let path = scratch.path().join("backup.db");
-        let failed = |error| Error::from(ferrod_datadir::Error::file("write", &path, error));
-        let dirs = Directories {
-            data_dir: dir,
-            wal_dir: None,
-        };
-        let member = stopped::copy(&dirs, scratch.path(), terminal)?;
-        let mut file = File::create_new(&path).map_err(failed)?;
-        member.back_up(|piece| file.write_all(piece).map_err(failed))?;
-        Ok(BackupFile::Made {
-            path,
-            _dir: scratch,
-        })
+        let path = dir.path().join("backup.db");
+        let mut file = File::create_new(&path).map_err(failed("write", &path))?;
+        fill(dir.path(), &mut file, &path)?;
+        Ok(BackupFile::Made { path, _dir: dir })
     }
 }
 
@@ -80,4 +113,40 @@ impl AsRef<Path> for BackupFile {
             BackupFile::Given(path) | BackupFile::Made { path, .. } => path,
         }
     }
+}
+
+/// The newest of the files `ferrod-CLUSTER-TIME.db`, whose names sort by time. They must be of one
+/// cluster.
+fn newest_in(dir: &Path) -> Result<Option<PathBuf>, Error> {
+    let mut newest = BTreeMap::<String, String>::new();
+    for entry in std::fs::read_dir(dir).map_err(failed("read", dir))? {
+        let name = entry.map_err(failed("read", dir))?.file_name();
+        let name = name.to_string_lossy().into_owned();
+        if let Some(cluster) = cluster_of(&name) {
+            let known = newest.entry(cluster.to_owned()).or_default();
+            if name > *known {
+                *known = name;
+            }
+        }
+    }
+    let names: Vec<String> = newest.into_values().collect();
+    if names.len() > 1 {
+        return Err(Error::Failed(format!(
+            "{} has backups of several clusters, so name a file; their newest are {}",
+            dir.display(),
+            names.join(", ")
+        )));
+    }
+    Ok(names.first().map(|name| dir.join(name)))
+}
+
+/// The cluster in the name of a scheduled backup.
+fn cluster_of(name: &str) -> Option<&str> {
+    let (cluster, time) = name.strip_prefix("ferrod-")?.split_once('-')?;
+    let time = jiff::civil::DateTime::strptime("%Y%m%dT%H%M%SZ.db", time);
+    time.is_ok().then_some(cluster)
+}
+
+fn failed(operation: &'static str, path: &Path) -> impl Fn(io::Error) -> Error {
+    move |error| ferrod_datadir::Error::file(operation, path, error).into()
 }
