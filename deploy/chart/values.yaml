@@ -1,7 +1,23 @@
-# Number of members: 1, 3 or 5. Changing it later does not add members to the cluster; docs/clusters.md says how to do that.
+# Number of pods and members: 1, 3 or 5. The members follow a change by themselves. A reduction must leave more than half of them.
+# 0 stops all members, and removes none.
 replicas: 3
-# "existing" while a member joins a cluster that runs already.
-initialClusterState: new
+
+# true: `helm install` founds the cluster. No upgrade, rollback or `helm template` does.
+# false: the members wait for a restore, or for `ferroctl cluster init`.
+# always: any rendering of the chart may found an empty cluster when no member has data. Only for data that you can do without.
+init: true
+
+membership:
+  # Number of members, if it is to be less than that of the pods. For large reductions.
+  size: null
+  # Nobody is added, promoted or removed.
+  paused: false
+  # Pods that lead only if no other can.
+  avoidLeader: []
+
+# How long old revisions are kept, such as 1h; 0 keeps all. If it is empty, `helm install` on new volumes chooses 24h, and an upgrade changes
+# nothing. `helm template` cannot tell these apart, and keeps all.
+compaction: ""
 
 image:
   # Push the image of `cargo xtask package image` to a registry that your nodes can reach, and name it here.
@@ -9,6 +25,8 @@ image:
   # The version of the chart, if it is empty.
   tag: ""
   pullPolicy: IfNotPresent
+# Such as [{name: registry}].
+imagePullSecrets: []
 
 storage:
   size: 10Gi
@@ -21,6 +39,10 @@ tls:
   # cert-manager makes and renews all certificates. Otherwise create the secrets NAME-server and NAME-peer before the installation, each
   # with the keys tls.crt, tls.key and ca.crt, and with a CA of its own.
   certManager: true
+  # Further DNS names by which clients reach the cluster.
+  extraNames: []
+# The DNS domain of Kubernetes, for the names in the certificate.
+clusterDomain: cluster.local
 
 backups:
   # Scheduled backups to a volume. The bucket below works with or without them.
@@ -60,7 +82,7 @@ backups:
 # An existing service account for the pods, such as one that the cloud allows to use the bucket.
 serviceAccountName: ""
 
-# Further flags of the server without their dashes, such as `auto-compaction-retention: 1h`.
+# Further flags of the server without their dashes, such as `quota-backend-bytes: 8589934592`.
 flags: {}
 
 resources:
@@ -70,3 +92,27 @@ resources:
 
 # DoNotSchedule leaves a member pending rather than put two on one node.
 spread: ScheduleAnyway
+# Further constraints for the members, such as one for zones.
+topologySpreadConstraints: []
+affinity: {}
+
+# These apply to the pods of the jobs too.
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+
+# The service for clients.
+service:
+  annotations: {}
+
+metrics:
+  # Gives the members the annotations prometheus.io/scrape and prometheus.io/port.
+  annotations: false
+  # For the Prometheus Operator.
+  podMonitor:
+    enabled: false
+    # Those by which your Prometheus selects monitors.
+    labels: {}
+    interval: 15s

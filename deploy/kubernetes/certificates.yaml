@@ -48,7 +48,9 @@ spec:
     - ferrod
     - ferrod.ferrod
     - ferrod.ferrod.svc
+    - ferrod.ferrod.svc.cluster.local
     - "*.ferrod-members.ferrod.svc"
+    - "*.ferrod-members.ferrod.svc.cluster.local"
   ipAddresses: [127.0.0.1]
   usages: [digital signature, server auth, client auth]
   privateKey:

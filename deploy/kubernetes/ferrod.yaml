@@ -38,8 +38,8 @@ spec:
     - name: metrics
       port: 2381
 ---
-# Only members reach the port of the members. The others are open to all pods, because it is not known here where clients and Prometheus run.
-# On the port for metrics they see neither keys nor values.
+# Only members and the job that founds the cluster reach the port of the members. The others are open to all pods, because it is not known
+# here where clients and Prometheus run. On the port for metrics they see neither keys nor values.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -64,6 +64,10 @@ spec:
             matchLabels:
               app.kubernetes.io/name: ferrod
               app.kubernetes.io/instance: ferrod
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: ferrod-init
+              app.kubernetes.io/instance: ferrod
 ---
 # Drained nodes take one member at a time with them.
 apiVersion: policy/v1
@@ -79,6 +83,24 @@ spec:
     matchLabels:
       app.kubernetes.io/name: ferrod
       app.kubernetes.io/instance: ferrod
+---
+# Who belongs to the cluster. The leader adds, replaces and removes members until that is so.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: ferrod-members
+  labels:
+    app.kubernetes.io/name: ferrod
+    app.kubernetes.io/instance: ferrod
+data:
+  members.yaml: |
+    voters: 3
+    members:
+      ferrod-0: https://ferrod-0.ferrod-members.ferrod.svc:2380
+      ferrod-1: https://ferrod-1.ferrod-members.ferrod.svc:2380
+      ferrod-2: https://ferrod-2.ferrod-members.ferrod.svc:2380
+  # Only the next upgrade of the chart reads this.
+  compaction: "24h"
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -96,16 +118,16 @@ spec:
     matchLabels:
       app.kubernetes.io/name: ferrod
       app.kubernetes.io/instance: ferrod
+  # Nothing here depends on the number of members, so scaling restarts none.
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: ferrod
-        app.kubernetes.io/instance: ferrod
+        app.kubernetes.io/instance: "ferrod"
+        app.kubernetes.io/name: "ferrod"
     spec:
       automountServiceAccountToken: false
       # They are variables such as ETCD_PORT, if the cluster is called "etcd".
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -114,6 +136,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+      terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -126,6 +149,12 @@ spec:
         - name: ferrod
           image: ferrod:0.1.1
           imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           command: [ferrod]
           args:
             - --name=$(POD_NAME)
@@ -135,9 +164,7 @@ spec:
             - --advertise-client-urls=https://$(POD_NAME).ferrod-members.ferrod.svc:2379
             - --listen-peer-urls=https://0.0.0.0:2380
             - --initial-advertise-peer-urls=https://$(POD_NAME).ferrod-members.ferrod.svc:2380
-            - --initial-cluster=ferrod-0=https://ferrod-0.ferrod-members.ferrod.svc:2380,ferrod-1=https://ferrod-1.ferrod-members.ferrod.svc:2380,ferrod-2=https://ferrod-2.ferrod-members.ferrod.svc:2380
-            - --initial-cluster-state=new
-            - --initial-cluster-token=ferrod.ferrod
+            - --members-file=/etc/ferrod/members/members.yaml
             # Without TLS, because the probes have no certificate.
             - --listen-metrics-urls=http://0.0.0.0:2381
             - --client-cert-auth
@@ -153,6 +180,7 @@ spec:
             - --backup-dir=/var/backups/ferrod
             - --backup-interval=24h
             - --backup-keep=7
+            - --auto-compaction-retention=24h
           env:
             - name: POD_NAME
               valueFrom:
@@ -170,6 +198,14 @@ spec:
               value: /etc/ferrod/server/tls.crt
             - name: ETCDCTL_KEY
               value: /etc/ferrod/server/tls.key
+            - name: FERROCTL_PEER_ENDPOINTS
+              value: https://$(POD_NAME).ferrod-members.ferrod.svc:2380
+            - name: FERROCTL_PEER_CACERT
+              value: /etc/ferrod/peer/ca.crt
+            - name: FERROCTL_PEER_CERT
+              value: /etc/ferrod/peer/tls.crt
+            - name: FERROCTL_PEER_KEY
+              value: /etc/ferrod/peer/tls.key
           ports:
             - name: client
               containerPort: 2379
@@ -196,11 +232,6 @@ spec:
               port: metrics
             periodSeconds: 5
             timeoutSeconds: 5
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           resources:
             requests:
               cpu: 250m
@@ -208,6 +239,10 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/ferrod
+            # With a subPath, changes would not arrive.
+            - name: members
+              mountPath: /etc/ferrod/members
+              readOnly: true
             - name: backups
               mountPath: /var/backups/ferrod
             - name: server
@@ -217,6 +252,9 @@ spec:
               mountPath: /etc/ferrod/peer
               readOnly: true
       volumes:
+        - name: members
+          configMap:
+            name: ferrod-members
         - name: server
           secret:
             secretName: ferrod-server

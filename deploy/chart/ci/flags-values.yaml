@@ -1,4 +1,4 @@
-# A fourth member is joining.
+# Values for chart 0.1.0, with which a fourth member has joined.
 replicas: 4
 initialClusterState: existing
 flags:

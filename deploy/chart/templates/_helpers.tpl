@@ -1,3 +1,6 @@
+{{- /* `helm upgrade --reuse-values` ignores values.yaml. So a template must work without each value that chart 0.1.0 lacked. */ -}}
+
+{{- /* These are selectors, which cannot be changed. */ -}}
 {{- define "ferrod.labels" -}}
 app.kubernetes.io/name: ferrod
 app.kubernetes.io/instance: {{ .Release.Name }}
@@ -10,6 +13,82 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- /* The domain that contains a name for each member. */ -}}
 {{- define "ferrod.domain" -}}
 {{ .Release.Name }}-members.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{- /* The peer URL of a pod, from a list of the context and its name. */ -}}
+{{- define "ferrod.peerUrl" -}}
+{{ include "ferrod.scheme" (first .) }}://{{ last . }}.{{ include "ferrod.domain" (first .) }}:2380
+{{- end }}
+
+{{- /* The metadata of a pod, from a list of the context, its name label, and its own annotations. */ -}}
+{{- define "ferrod.podMetadata" -}}
+{{- $values := (first .).Values }}
+{{- $labels := dict "app.kubernetes.io/name" (index . 1) "app.kubernetes.io/instance" (first .).Release.Name -}}
+labels:
+  {{- include "ferrod.texts" (merge $labels ($values.podLabels | default dict)) | trim | nindent 2 }}
+{{- with merge (last .) ($values.podAnnotations | default dict) }}
+annotations:
+  {{- include "ferrod.texts" . | trim | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{- /* Labels or annotations. They must be texts, which `--set name=true` does not give. */ -}}
+{{- define "ferrod.texts" -}}
+{{- range $name, $value := . }}
+{{- if not (kindIs "invalid" $value) }}
+{{ toYaml $name }}: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* What all pods have in common. */ -}}
+{{- define "ferrod.pod" -}}
+automountServiceAccountToken: false
+# They are variables such as ETCD_PORT, if the cluster is called "etcd".
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+{{- range $field := list "serviceAccountName" "imagePullSecrets" "tolerations" "priorityClassName" }}
+{{- with index $.Values $field }}
+{{ $field }}: {{ toJson . }}
+{{- end }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector:
+  {{- include "ferrod.texts" . | trim | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{- /* What all containers have in common. */ -}}
+{{- define "ferrod.container" -}}
+image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end }}
+
+{{- /* The variables by which `ferroctl cluster` reaches a pod, from a list of the context and its name. */ -}}
+{{- define "ferrod.peerVariables" -}}
+- name: FERROCTL_PEER_ENDPOINTS
+  value: {{ include "ferrod.peerUrl" . }}
+{{- if (first .).Values.tls.enabled }}
+- name: FERROCTL_PEER_CACERT
+  value: /etc/ferrod/peer/ca.crt
+- name: FERROCTL_PEER_CERT
+  value: /etc/ferrod/peer/tls.crt
+- name: FERROCTL_PEER_KEY
+  value: /etc/ferrod/peer/tls.key
+{{- end }}
 {{- end }}
 
 {{- /* A claim for each member, from a list of its name and its values. */ -}}
@@ -25,69 +104,4 @@ app.kubernetes.io/instance: {{ .Release.Name }}
     resources:
       requests:
         storage: {{ $values.size }}
-{{- end }}
-
-{{- /* Refuses settings of the bucket with which no member would start, or which would put a secret into the manifest. */ -}}
-{{- define "ferrod.checkBucket" -}}
-{{- $ofMachine := eq (toString .machineCredentials) "true" }}
-{{- if not .url }}
-{{- if or .endpoint .credentialsSecret .keySecret .caSecret $ofMachine (.verify).schedule }}
-{{- fail "the settings in backups.bucket need backups.bucket.url" }}
-{{- end }}
-{{- else if not (regexMatch "^(s3|gs|az)://" .url) }}
-{{- fail "backups.bucket.url must begin with s3://, gs:// or az://" }}
-{{- else if regexMatch "[@?#]" (print .url (.endpoint | default "")) }}
-{{- fail "backups.bucket.url and endpoint must not contain user information or a query; use credentialsSecret" }}
-{{- else if not (or .credentialsSecret $ofMachine) }}
-{{- fail "backups.bucket.url needs credentialsSecret or machineCredentials" }}
-{{- end }}
-{{- end }}
-
-{{- /* The flags by which ferrod and ferroctl reach the bucket. */ -}}
-{{- define "ferrod.bucketFlags" -}}
-{{- with .endpoint }}
-- {{ printf "--backup-endpoint=%s" . | quote }}
-{{- end }}
-{{- if .caSecret }}
-- --backup-ca-file=/etc/ferrod/backup-ca/ca.crt
-{{- end }}
-{{- if .keySecret }}
-- --backup-key-file=/etc/ferrod/backup-keys/keys
-{{- end }}
-{{- /* For a template, the text "false" is true. */}}
-{{- if eq (toString .machineCredentials) "true" }}
-- --backup-machine-credentials
-{{- end }}
-{{- end }}
-
-{{- /* The files that these flags name. */ -}}
-{{- define "ferrod.bucketMounts" -}}
-{{- if .caSecret }}
-- name: backup-ca
-  mountPath: /etc/ferrod/backup-ca
-  readOnly: true
-{{- end }}
-{{- if .keySecret }}
-- name: backup-keys
-  mountPath: /etc/ferrod/backup-keys
-  readOnly: true
-{{- end }}
-{{- end }}
-
-{{- /* The secrets with these files. */ -}}
-{{- define "ferrod.bucketVolumes" -}}
-{{- with .caSecret }}
-- name: backup-ca
-  secret:
-    secretName: {{ . | quote }}
-    items: [{key: ca.crt, path: ca.crt}]
-    defaultMode: 0440
-{{- end }}
-{{- with .keySecret }}
-- name: backup-keys
-  secret:
-    secretName: {{ . | quote }}
-    items: [{key: keys, path: keys}]
-    defaultMode: 0440
-{{- end }}
 {{- end }}

@@ -1,6 +1,7 @@
 {{- if and .Values.tls.enabled .Values.tls.certManager }}
 {{- $name := .Release.Name }}
 {{- $domain := include "ferrod.domain" . }}
+{{- $suffix := .Values.clusterDomain | default "cluster.local" }}
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
@@ -53,7 +54,12 @@ spec:
     - {{ $name }}
     - {{ $name }}.{{ .Release.Namespace }}
     - {{ $name }}.{{ .Release.Namespace }}.svc
+    - {{ $name }}.{{ .Release.Namespace }}.svc.{{ $suffix }}
     - "*.{{ $domain }}"
+    - "*.{{ $domain }}.{{ $suffix }}"
+    {{- range .Values.tls.extraNames }}
+    - {{ . | quote }}
+    {{- end }}
   ipAddresses: [127.0.0.1]
   usages: [digital signature, server auth, client auth]
   privateKey:

@@ -11,8 +11,8 @@ spec:
     matchLabels:
       {{- include "ferrod.labels" . | nindent 6 }}
 ---
-# Only members reach the port of the members. The others are open to all pods, because it is not known here where clients and Prometheus run.
-# On the port for metrics they see neither keys nor values.
+# Only members and the job that founds the cluster reach the port of the members. The others are open to all pods, because it is not known
+# here where clients and Prometheus run. On the port for metrics they see neither keys nor values.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -34,3 +34,7 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "ferrod.labels" . | nindent 14 }}
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: ferrod-init
+              app.kubernetes.io/instance: {{ .Release.Name }}

@@ -5,6 +5,10 @@ metadata:
   name: {{ .Release.Name }}
   labels:
     {{- include "ferrod.labels" . | nindent 4 }}
+  {{- with (.Values.service).annotations }}
+  annotations:
+    {{- include "ferrod.texts" . | trim | nindent 4 }}
+  {{- end }}
 spec:
   selector:
     {{- include "ferrod.labels" . | nindent 4 }}

@@ -1,12 +1,11 @@
 {{- $name := .Release.Name }}
 {{- $scheme := include "ferrod.scheme" . }}
 {{- $domain := include "ferrod.domain" . }}
-{{- $members := list }}
-{{- range $number := until (int .Values.replicas) }}
-{{- $members = append $members (printf "%s-%d=%s://%s-%d.%s:2380" $name $number $scheme $name $number $domain) }}
+{{- $scraping := dict }}
+{{- if (.Values.metrics).annotations }}
+{{- $scraping = dict "prometheus.io/scrape" "true" "prometheus.io/port" "2381" }}
 {{- end }}
 {{- $ownBackups := and .Values.backups.enabled (not .Values.backups.existingClaim) }}
-{{- /* `helm upgrade --reuse-values` from an older chart has no such section. */}}
 {{- $bucket := .Values.backups.bucket | default dict }}
 {{- include "ferrod.checkBucket" $bucket }}
 apiVersion: apps/v1
@@ -23,26 +22,17 @@ spec:
   selector:
     matchLabels:
       {{- include "ferrod.labels" . | nindent 6 }}
+  # Nothing here depends on the number of members, so scaling restarts none.
   template:
     metadata:
-      labels:
-        {{- include "ferrod.labels" . | nindent 8 }}
+      {{- include "ferrod.podMetadata" (list . "ferrod" $scraping) | nindent 6 }}
     spec:
-      {{- with .Values.serviceAccountName }}
-      serviceAccountName: {{ . | quote }}
-      {{- end }}
-      automountServiceAccountToken: false
-      # They are variables such as ETCD_PORT, if the cluster is called "etcd".
-      enableServiceLinks: false
+      {{- include "ferrod.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: 30
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
+      {{- with .Values.affinity }}
+      affinity:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -50,10 +40,12 @@ spec:
           labelSelector:
             matchLabels:
               {{- include "ferrod.labels" . | nindent 14 }}
+        {{- with .Values.topologySpreadConstraints }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       containers:
         - name: ferrod
-          image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "ferrod.container" . | nindent 10 }}
           command: [ferrod]
           args:
             - --name=$(POD_NAME)
@@ -62,10 +54,8 @@ spec:
             - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
             - --advertise-client-urls={{ $scheme }}://$(POD_NAME).{{ $domain }}:2379
             - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
-            - --initial-advertise-peer-urls={{ $scheme }}://$(POD_NAME).{{ $domain }}:2380
-            - --initial-cluster={{ join "," $members }}
-            - --initial-cluster-state={{ .Values.initialClusterState }}
-            - --initial-cluster-token={{ $name }}.{{ .Release.Namespace }}
+            - --initial-advertise-peer-urls={{ include "ferrod.peerUrl" (list . "$(POD_NAME)") }}
+            - --members-file=/etc/ferrod/members/members.yaml
             # Without TLS, because the probes have no certificate.
             - --listen-metrics-urls=http://0.0.0.0:2381
             {{- if .Values.tls.enabled }}
@@ -93,9 +83,14 @@ spec:
             - --backup-interval={{ .Values.backups.interval }}
             - --backup-keep={{ .Values.backups.keep }}
             {{- end }}
+            {{- with include "ferrod.compaction" . }}
+            - --auto-compaction-retention={{ . }}
+            {{- end }}
             {{- range $flag, $value := .Values.flags }}
+            {{- if not (kindIs "invalid" $value) }}
             {{- /* Helm reads all numbers as floats, and would write large ones with an exponent. */}}
             - {{ printf "--%s=%v" $flag (kindIs "float64" $value | ternary (int64 $value) $value) | quote }}
+            {{- end }}
             {{- end }}
           {{- with $bucket.credentialsSecret }}
           envFrom:
@@ -120,6 +115,10 @@ spec:
               value: /etc/ferrod/server/tls.crt
             - name: ETCDCTL_KEY
               value: /etc/ferrod/server/tls.key
+            {{- end }}
+            {{- include "ferrod.peerVariables" (list . "$(POD_NAME)") | nindent 12 }}
+            {{- with include "ferrod.bucketVariables" $bucket | trim }}
+            {{- . | nindent 12 }}
             {{- end }}
           ports:
             - name: client
@@ -147,16 +146,15 @@ spec:
               port: metrics
             periodSeconds: 5
             timeoutSeconds: 5
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - name: data
               mountPath: /var/lib/ferrod
+            # With a subPath, changes would not arrive.
+            - name: members
+              mountPath: /etc/ferrod/members
+              readOnly: true
             {{- if .Values.backups.enabled }}
             - name: backups
               mountPath: /var/backups/ferrod
@@ -173,6 +171,9 @@ spec:
             {{- . | nindent 12 }}
             {{- end }}
       volumes:
+        - name: members
+          configMap:
+            name: {{ $name }}-members
         {{- if and .Values.backups.enabled .Values.backups.existingClaim }}
         - name: backups
           persistentVolumeClaim:

@@ -19,28 +19,14 @@ spec:
       activeDeadlineSeconds: 43200
       template:
         metadata:
-          # Not those of the members, by which services and the network policy select them.
-          labels:
-            app.kubernetes.io/name: ferrod-verify
-            app.kubernetes.io/instance: {{ .Release.Name }}
+          # Not the labels of the members, by which services and the network policy select them.
+          {{- include "ferrod.podMetadata" (list . "ferrod-verify" dict) | nindent 10 }}
         spec:
+          {{- include "ferrod.pod" . | nindent 10 }}
           restartPolicy: Never
-          {{- with .Values.serviceAccountName }}
-          serviceAccountName: {{ . | quote }}
-          {{- end }}
-          automountServiceAccountToken: false
-          enableServiceLinks: false
-          securityContext:
-            runAsNonRoot: true
-            runAsUser: 65532
-            runAsGroup: 65532
-            fsGroup: 65532
-            seccompProfile:
-              type: RuntimeDefault
           containers:
             - name: verify
-              image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
-              imagePullPolicy: {{ .Values.image.pullPolicy }}
+              {{- include "ferrod.container" . | nindent 14 }}
               command: [ferroctl, backup, verify]
               args:
                 - {{ $bucket.url | quote }}
@@ -53,12 +39,6 @@ spec:
                 - secretRef:
                     name: {{ . | quote }}
               {{- end }}
-              terminationMessagePolicy: FallbackToLogsOnError
-              securityContext:
-                allowPrivilegeEscalation: false
-                readOnlyRootFilesystem: true
-                capabilities:
-                  drop: [ALL]
               resources:
                 {{- toYaml ($verify.resources | default .Values.resources) | nindent 16 }}
               volumeMounts:

@@ -13,7 +13,12 @@ use crate::shell;
 const MANIFESTS: [(&str, &[&str]); 2] = [
     (
         "ferrod.yaml",
-        &["services.yaml", "protection.yaml", "statefulset.yaml"],
+        &[
+            "services.yaml",
+            "protection.yaml",
+            "members.yaml",
+            "statefulset.yaml",
+        ],
     ),
     ("certificates.yaml", &["certificates.yaml"]),
 ];
@@ -43,13 +48,53 @@ const OF_THE_BUCKET: [&str; 11] = [
     r#"serviceAccountName: "ferrod""#,
 ];
 
-/// Changes of those values, and why the chart refuses them.
-const REFUSED: [(&str, &str); 5] = [
-    ("url=", "need backups.bucket.url"),
-    ("url=file:///backups", "must begin with"),
-    ("url=s3://id:hunter2@backups", "user information"),
-    ("endpoint=https://127.0.0.1/?hunter2", "or a query"),
-    ("credentialsSecret=", "needs credentialsSecret"),
+/// What `ci/placement-values.yaml` must render, and how often. It has three kinds of pods.
+const PLACEMENT: [(&str, usize); 16] = [
+    (r#"imagePullSecrets: [{"name":"registry"}]"#, 3),
+    (r#"nodeSelector: ssd: "true""#, 3),
+    (r#"tolerations: [{"key":"dedicated""#, 3),
+    (r#"priorityClassName: "high""#, 3),
+    (r#"example.com/account: "12345678""#, 3),
+    (r#"team: "storage""#, 3),
+    ("ignored", 0),
+    ("affinity: podAntiAffinity:", 1),
+    ("topology.kubernetes.io/zone", 1),
+    (r#"example.com/internal: "true""#, 1),
+    (r#"prometheus.io/port: "2381""#, 1),
+    ("kind: PodMonitor", 1),
+    (".svc.example.internal", 2),
+    ("store.example.com", 1),
+    ("--auto-compaction-retention=1h", 1),
+    ("matchLabels: app.kubernetes.io/name: ferrod-init", 1),
+];
+
+/// Changes of `ci/bucket-values.yaml`, and why the chart refuses them.
+const REFUSED: [(&str, &str); 13] = [
+    ("backups.bucket.url=", "need backups.bucket.url"),
+    ("backups.bucket.url=file:///backups", "must begin with"),
+    (
+        "backups.bucket.url=s3://id:hunter2@backups",
+        "user information",
+    ),
+    (
+        "backups.bucket.endpoint=https://127.0.0.1/?hunter2",
+        "or a query",
+    ),
+    (
+        "backups.bucket.credentialsSecret=",
+        "needs credentialsSecret",
+    ),
+    ("replicaCount=5", "replicaCount"),
+    ("replicas=three", "replicas"),
+    ("init=no", "init"),
+    ("compaction=1000", "compaction"),
+    (
+        "compaction=1h,flags.auto-compaction-mode=revision",
+        "either",
+    ),
+    ("membership.size=5", "must not exceed"),
+    ("membership.avoidLeader={ferrod-3}", "is none of"),
+    ("image.tag=0.1.0", "a newer release"),
 ];
 
 /// Checks the chart and packs it.
@@ -74,6 +119,7 @@ pub(super) fn build(root: &Path, folder: &Path) -> Result<PathBuf> {
     }
     for (name, templates) in MANIFESTS {
         let mut render = helm(&["template", "ferrod", "chart", "--namespace=ferrod"]);
+        render.arg("--set=compaction=24h");
         for template in templates {
             render.arg(format!("--show-only=templates/{template}"));
         }
@@ -83,6 +129,7 @@ pub(super) fn build(root: &Path, folder: &Path) -> Result<PathBuf> {
         )?;
     }
     check_bucket(helm)?;
+    check_placement(helm)?;
     let mut pack = helm(&["package", "chart", "--destination"]);
     shell::run(pack.arg(folder))?;
     Ok(folder.join(format!("ferrod-{VERSION}.tgz")))
@@ -94,16 +141,17 @@ fn check_bucket(helm: impl Fn(&[&str]) -> Command) -> Result<()> {
         let values = "--values=chart/ci/bucket-values.yaml";
         helm(&["template", "ferrod", "chart", values, setting])
     };
-    let words = |setting| -> Result<String> {
-        let rendered = shell::output(&mut render(setting))?;
-        Ok(rendered.split_whitespace().collect::<Vec<_>>().join(" "))
-    };
+    let words = |setting| words_of(render(setting));
     let alone = words("--set-string=backups.bucket.machineCredentials=false")?;
     let both = words("--set=backups.enabled=true")?;
     let unscheduled = words("--set=backups.bucket.verify=null")?;
     ensure!(
         !unscheduled.contains("CronJob"),
         "the chart has a job without a schedule"
+    );
+    ensure!(
+        !alone.contains("kind: Job") && !alone.contains("--auto-compaction"),
+        "a rendering that does not know the cluster founds or compacts it"
     );
     let once = ONCE.map(|part| (part, 1));
     for (part, wanted) in once.into_iter().chain(OF_THE_BUCKET.map(|part| (part, 2))) {
@@ -121,7 +169,7 @@ fn check_bucket(helm: impl Fn(&[&str]) -> Command) -> Result<()> {
         "the chart allows the machine's credentials without being asked"
     );
     for (setting, reason) in REFUSED {
-        let output = render(&format!("--set=backups.bucket.{setting}")).output()?;
+        let output = render(&format!("--set={setting}")).output()?;
         let error = String::from_utf8_lossy(&output.stderr);
         ensure!(
             !output.status.success() && error.contains(reason) && !error.contains("hunter2"),
@@ -129,6 +177,24 @@ fn check_bucket(helm: impl Fn(&[&str]) -> Command) -> Result<()> {
         );
     }
     Ok(())
+}
+
+/// Checks that the values for scheduling, scraping and names reach the objects.
+fn check_placement(helm: impl Fn(&[&str]) -> Command) -> Result<()> {
+    let values = "--values=chart/ci/placement-values.yaml";
+    let monitor = "--set=metrics.podMonitor.enabled=true";
+    let rendered = words_of(helm(&["template", "ferrod", "chart", values, monitor]))?;
+    for (part, wanted) in PLACEMENT {
+        let count = rendered.matches(part).count();
+        ensure!(count == wanted, "the chart renders `{part}` {count} times");
+    }
+    Ok(())
+}
+
+/// The output of a command, with one space between words.
+fn words_of(mut command: Command) -> Result<String> {
+    let output = shell::output(&mut command)?;
+    Ok(output.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
 /// Compares a manifest with what the chart renders. `UPDATE_EXPECT=1` rewrites it.
