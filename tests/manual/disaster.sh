@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Restores the cluster of clusters.md three times in a row: from the bucket after it has restarted empty,
-# from the bucket to an earlier revision, and from a file. Then fills the volumes of the chart.
+# from the bucket to an earlier revision, and from a file.
 
 # shellcheck source=tests/manual/lib.sh
 source "$(dirname "$0")/lib.sh"
@@ -102,36 +102,6 @@ block 'backup list'
 on_each "$restore" "--to-revision $good"
 comes_back 2000000000
 clean_up
-
-# Stands in for Kubernetes: the StatefulSet has the flags of the manifest, and the containers of a pod run
-# on a machine of their own.
-kubectl() {
-  local pod name
-  case $1 in
-    get)
-      sed -n '/^kind: StatefulSet/,/^---/s/^ *- --/--/p' "$REPOSITORY/deploy/kubernetes/ferrod.yaml" |
-        jq -Rn --arg url "--backup-url=$url" '{spec: {template: {spec: {containers: [{args: [inputs, $url],
-          volumeMounts: [{name: "data"}, {name: "backups"}]}]}}}}'
-      ;;
-    create)
-      pod=$(cat)
-      name=$(jq -r '.spec.volumes[].persistentVolumeClaim.claimName' <<<"$pod")
-      jq -r '.spec | .initContainers[], .containers[] | .command + .args | @sh' <<<"$pod" >"$SCRATCH/$name"
-      ;;
-    scale | wait | logs | delete) ;;
-    *) fail "the stand-in for kubectl does not know: $*" ;;
-  esac
-}
-block '--replicas=0'
-block 'kubectl create'
-block 'kubectl delete'
-for number in 0 1 2; do
-  machine $((number + 4))
-  # The last volume is new, and the others have the files of an empty start.
-  ((number == 2)) || mkdir -p /var/lib/ferrod/data/member/wal
-  prints 'Restored revision 2000000' bash -e "$SCRATCH/data-ferrod-$number"
-  test -d /var/lib/ferrod/data/member/db
-done
 
 on 1
 expected=$(contents 1)

@@ -13,7 +13,15 @@ use crate::{e2e, shell};
 
 /// The software, and the tools that its scenario needs.
 pub(crate) const SOFTWARE: &[(&str, &[Tool])] = &[
-    ("chart", &[Tool::Kubernetes, Tool::Helm, Tool::CertManager]),
+    (
+        "chart",
+        &[
+            Tool::Kubernetes,
+            Tool::Helm,
+            Tool::CertManager,
+            Tool::NewestRelease,
+        ],
+    ),
     ("kubernetes", &[Tool::Etcd36, Tool::Kubernetes, Tool::Kwok]),
     ("kubernetes-backup", &[Tool::Kubernetes, Tool::Kwok]),
     ("kubernetes-nodes", &[Tool::Kubernetes, Tool::Kwok]),

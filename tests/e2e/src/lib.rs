@@ -16,6 +16,7 @@ pub mod cluster;
 pub mod continuous_backup;
 pub mod corruption_check;
 pub mod crash;
+mod daemon;
 pub mod damage;
 pub mod dashboard;
 pub mod differential;

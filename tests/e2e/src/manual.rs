@@ -7,8 +7,9 @@ use anyhow::{Context, Result, ensure};
 use ferrod_harness::binaries::{self, workspace};
 
 /// The pages whose commands are all run by another suite.
-const ELSEWHERE: [(&str, &str); 5] = [
+const ELSEWHERE: [(&str, &str); 6] = [
     ("directories", "clients"),
+    ("helm", "users"),
     ("http", "clients"),
     ("kv", "clients"),
     ("locks", "interop"),

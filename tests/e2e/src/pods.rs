@@ -1,23 +1,30 @@
 //! The members of `deploy/kubernetes` form a cluster with TLS and backups.
 //!
-//! Kubernetes itself is not needed. Each member gets the arguments, variables, certificates and
-//! names that the manifests give its pod. Only folders and addresses are other ones.
+//! Kubernetes itself is not needed: this suite makes the pods of the StatefulSet. `users chart` runs
+//! the same sandboxes under the real controllers.
 
-use std::ffi::OsString;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+pub(crate) mod container;
+mod issuers;
+pub(crate) mod objects;
+mod sandbox;
+mod volumes;
 
-use anyhow::{Context, Result, anyhow, ensure};
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
-use ferrod_harness::{Member, PATIENCE, Program, Setup, block_on, run_alone};
-use ferrod_harness::{binaries, pages};
-use ferrod_tls::sets::Ca;
+use ferrod_harness::{PATIENCE, binaries, run_alone, run_test};
+use serde_json::{Value, json};
+
+pub(crate) use issuers::Issuers;
+use objects::{Objects, items, name_of};
+pub(crate) use sandbox::{Node, Sandbox};
 
 const MANIFEST: &str = include_str!("../../../deploy/kubernetes/ferrod.yaml");
 const CERTIFICATES: &str = include_str!("../../../deploy/kubernetes/certificates.yaml");
 
-/// The domain of the members.
-const DOMAIN: &str = "ferrod-members.ferrod.svc";
+/// The namespace of the manifests and of the manual.
+pub(crate) const NAMESPACE: &str = "ferrod";
 
 /// Options of the suite.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -38,172 +45,91 @@ pub fn run(options: &Options) -> Result<()> {
     if !options.is_alone {
         return run_alone();
     }
-    let folder = tempfile::tempdir()?;
-    certificates(folder.path())?;
-    let pods = (0..3).map(|number| Pod::new(number, folder.path()));
-    let pods = pods.collect::<Result<Vec<Pod>>>()?;
-    let program = Program::under_test(options.subject.as_deref())?;
-    let members = { pods.iter() }.map(|pod| pod.start(program.clone()));
-    let members = members.collect::<Result<Vec<Member>>>()?;
-    let members = { members.into_iter() }.map(Member::wait);
-    let _members = members.collect::<Result<Vec<Member>>>()?;
+    run_test(async |folder| {
+        let mut node = Node::new(folder)?;
+        let server = options.subject.clone().map_or_else(binaries::ferrod, Ok)?;
+        node.add_image(env!("CARGO_PKG_VERSION"), [server, binaries::ferroctl()?])?;
+        let objects = objects()?;
+        let pods = objects.all("Pod").map(|pod| node.create(pod, &objects));
+        let pods = pods.collect::<Result<Vec<Sandbox>>>()?;
+        let hosts: String = pods.iter().filter_map(|pod| pod.host(&objects)).collect();
+        pods.iter()
+            .try_for_each(|pod| pod.refresh(&hosts, &objects))?;
+        let _members = pods
+            .iter()
+            .map(Sandbox::start)
+            .collect::<Result<Vec<_>>>()?;
 
-    let list = pods[0].ferroctl(&["member", "list"])?;
-    for pod in &pods {
-        let url = format!("https://{}.{DOMAIN}:2379", pod.name);
-        ensure!(list.contains(&url), "{url} is not in the list\n{list}");
-    }
-    pods[1].ferroctl(&["put", "key", "value"])?;
-    let value = pods[2].ferroctl(&["get", "--print-value-only", "key"])?;
-    ensure!(value.trim() == "value", "read {value:?}");
-    pods[2].ferroctl(&["endpoint", "health", "--cluster"])?;
-    block_on(async {
-        for pod in &pods {
-            for path in values("path: ").filter(|path| path.ends_with('z')) {
-                let url = format!("http://{}:2381", pod.address);
-                let page = pages::get(&url, path).await?;
-                ensure!(page.status == 200, "{path} answers {}", page.status);
-            }
-        }
-        let backup = poll(PATIENCE, async || {
-            let files = pods.iter().filter_map(|pod| pod.backups().ok()).flatten();
-            { files }.find(|name| name.ends_with(".db")).map(|_| ())
-        });
-        backup.await.context("no member writes a backup")
+        all_pass(&pods, "startupProbe").await?;
+        all_pass(&pods, "livenessProbe").await?;
+        ensure!(
+            !pods[0].passes("readinessProbe").await,
+            "a member is ready without a cluster"
+        );
+        pods[1].exec("ferroctl cluster init --command-timeout=1m")?;
+        all_pass(&pods, "readinessProbe").await?;
+        use_members(&pods).await
     })?;
     println!("pods: three members with TLS and backups, as the manifests start them");
     Ok(())
 }
 
-/// A pod of the stateful set.
-struct Pod {
-    name: String,
-    address: String,
-    folder: PathBuf,
-    /// Texts of the manifest, and what stands for them here.
-    places: Vec<(String, String)>,
+async fn all_pass(pods: &[Sandbox], probe: &str) -> Result<()> {
+    for pod in pods {
+        let passes = poll(PATIENCE, async || pod.passes(probe).await.then_some(()));
+        passes.await.with_context(|| format!("a {probe} fails"))?;
+    }
+    Ok(())
 }
 
-impl Pod {
-    fn new(number: u8, shared: &Path) -> Result<Pod> {
-        let name = format!("ferrod-{number}");
-        let address = format!("127.0.0.{}", number + 11);
-        let folder = shared.join(&name);
-        std::fs::create_dir_all(folder.join("backups"))?;
-        // As the service without an address for the cluster makes them known.
-        let hosts = (0..3).map(|other| format!("127.0.0.{} ferrod-{other}.{DOMAIN}\n", other + 11));
-        let hosts = format!("{address} localhost\n") + &hosts.collect::<String>();
-        std::fs::write(folder.join("hosts"), hosts)?;
-        let places = vec![
-            ("$(POD_NAME)".to_owned(), name.clone()),
-            ("0.0.0.0".to_owned(), address.clone()),
-            ("/etc/ferrod".to_owned(), shared.display().to_string()),
-            (
-                "/var/lib/ferrod".to_owned(),
-                folder.join("volume").display().to_string(),
-            ),
-            (
-                "/var/backups/ferrod".to_owned(),
-                folder.join("backups").display().to_string(),
-            ),
-        ];
-        Ok(Pod {
-            name,
-            address,
-            folder,
-            places,
-        })
+async fn use_members(pods: &[Sandbox]) -> Result<()> {
+    let list = pods[0].exec("ferroctl member list")?;
+    for number in 0..pods.len() {
+        let url = format!("https://ferrod-{number}.ferrod-members.{NAMESPACE}.svc:2379");
+        ensure!(list.contains(&url), "{url} is not in the list\n{list}");
     }
+    pods[1].exec("ferroctl put key value")?;
+    let value = pods[2].exec("ferroctl get --print-value-only key")?;
+    ensure!(value.trim() == "value", "read {value:?}");
+    pods[2].exec("ferroctl endpoint health --cluster")?;
+    let status = |pod: &Sandbox| {
+        pod.exec("ferroctl snapshot status /var/backups/ferrod")
+            .ok()
+    };
+    let backup = poll(PATIENCE, async || pods.iter().find_map(status));
+    backup.await.map(drop).context("no member writes a backup")
+}
 
-    /// A text of the manifest as it is for this pod.
-    fn fill(&self, text: &str) -> String {
-        let places = self.places.iter();
-        places.fold(text.to_owned(), |text, (from, to)| text.replace(from, to))
-    }
-
-    fn start(&self, program: Program) -> Result<Member> {
-        let flags = values("- --").map(|flag| format!("--{}", self.fill(flag)));
-        let program = flags.fold(program, Program::flag);
+/// The objects of the manifests, and those that controllers make of them.
+fn objects() -> Result<Objects> {
+    let mut objects = Objects::parse(&format!("{MANIFEST}{CERTIFICATES}"))?;
+    let mut made = Issuers::default().secrets(&objects)?;
+    let set = &objects.get("StatefulSet", "ferrod")?["spec"];
+    for number in 0..set["replicas"].as_u64().context("no replicas")? {
+        let (name, mut spec) = (format!("ferrod-{number}"), set["template"]["spec"].clone());
+        spec["subdomain"] = set["serviceName"].clone();
         // The first backup comes after an interval.
-        let program = program.flag("--backup-interval=1s");
-        let program = program.launcher(self.launcher());
-        Setup::named(&self.name, program, &self.folder)?.spawn()
+        push(
+            &mut spec["containers"][0]["args"],
+            json!("--backup-interval=1s"),
+        )?;
+        for template in items(&set["volumeClaimTemplates"]).map(name_of) {
+            let claim = format!("{template}-{name}");
+            let volume = json!({"name": template, "persistentVolumeClaim": {"claimName": claim}});
+            push(&mut spec["volumes"], volume)?;
+            made.push(object("PersistentVolumeClaim", &claim, &Value::Null));
+        }
+        made.push(object("Pod", &name, &spec));
     }
-
-    /// Starts another program that sees the pod's names of hosts.
-    fn launcher(&self) -> Vec<OsString> {
-        let hosts = self.folder.join("hosts");
-        let script = format!(
-            "mount --bind '{}' /etc/hosts && exec \"$@\"",
-            hosts.display()
-        );
-        ["unshare", "--mount", "sh", "-c", &script, "sh"]
-            .map(OsString::from)
-            .into()
-    }
-
-    fn ferroctl(&self, args: &[&str]) -> Result<String> {
-        let words = self.launcher();
-        let mut command = Command::new(&words[0]);
-        command.args(&words[1..]).arg(binaries::ferroctl()?);
-        let variables = variables().map(|(name, value)| (name, self.fill(value)));
-        let output = command.args(args).envs(variables).output()?;
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        ensure!(
-            output.status.success(),
-            "{args:?} at {}: {stderr}",
-            self.name
-        );
-        Ok(String::from_utf8(output.stdout)?)
-    }
-
-    fn backups(&self) -> Result<Vec<String>> {
-        let files = std::fs::read_dir(self.folder.join("backups"))?;
-        files
-            .map(|file| Ok(file?.file_name().to_string_lossy().into_owned()))
-            .collect()
-    }
+    objects.0.extend(made);
+    Ok(objects)
 }
 
-/// What follows `start` in the lines of the manifest that begin with it.
-fn values(start: &str) -> impl Iterator<Item = &'static str> {
-    MANIFEST
-        .lines()
-        .filter_map(move |line| line.trim().strip_prefix(start))
+fn object(kind: &str, name: &str, spec: &Value) -> Value {
+    json!({"kind": kind, "metadata": {"name": name, "uid": name}, "spec": spec})
 }
 
-/// The variables to which the manifest gives a value.
-fn variables() -> impl Iterator<Item = (&'static str, &'static str)> {
-    let lines = MANIFEST.lines().map(str::trim);
-    let pairs = lines.clone().zip(lines.skip(1));
-    pairs.filter_map(|(name, value)| {
-        name.strip_prefix("- name: ")
-            .zip(value.strip_prefix("value: "))
-    })
-}
-
-/// Issues what cert-manager would issue, each from a CA of its own, into the folders `server` and
-/// `peer`.
-fn certificates(folder: &Path) -> Result<()> {
-    for name in ["server", "peer"] {
-        let folder = folder.join(name);
-        std::fs::create_dir_all(&folder)?;
-        let wanted = format!("\n  secretName: ferrod-{name}\n");
-        let certificate = CERTIFICATES
-            .split("---\n")
-            .find(|one| one.contains(&wanted));
-        let certificate = certificate.with_context(|| format!("no certificate for {name}"))?;
-        let names = certificate.split("dnsNames:\n").nth(1).unwrap_or_default();
-        let names = names.lines().map_while(|line| line.strip_prefix("    - "));
-        let names: Vec<&str> = names.map(|name| name.trim_matches('"')).collect();
-        let ca = Ca::new(name).map_err(|error| anyhow!(error))?;
-        std::fs::write(folder.join("ca.crt"), ca.pem())?;
-        let issued = ca
-            .issue_at("", &names)
-            .and_then(|one| one.write(&folder, "tls"));
-        let issued = issued.map_err(|error| anyhow!(error))?;
-        std::fs::rename(issued.cert, folder.join("tls.crt"))?;
-        std::fs::rename(issued.key, folder.join("tls.key"))?;
-    }
+fn push(list: &mut Value, item: Value) -> Result<()> {
+    list.as_array_mut().context("a list is missing")?.push(item);
     Ok(())
 }

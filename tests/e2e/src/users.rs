@@ -5,7 +5,6 @@
 //! folder, with a function `run` that fails if anything was lost.
 
 mod chart;
-mod daemon;
 mod kubernetes;
 mod rook;
 
@@ -18,8 +17,6 @@ mod worker;
 
 use anyhow::Result;
 use ferrod_harness::run_alone;
-
-pub(crate) use daemon::Daemon;
 
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
@@ -37,7 +34,7 @@ pub struct Options {
 /// Software with a scenario.
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub enum Software {
-    /// Kubernetes' judgement of ferrod's own manifests
+    /// ferrod's own Helm chart, through the life of a cluster
     Chart,
     /// A control plane with simulated nodes
     Kubernetes,
@@ -66,8 +63,7 @@ pub enum Software {
 pub fn run(options: &Options) -> Result<()> {
     match options.software {
         // The programs of Kubernetes listen on fixed ports.
-        Software::Chart
-        | Software::Kubernetes
+        Software::Kubernetes
         | Software::KubernetesBackup
         | Software::KubernetesNodes
         | Software::KubernetesRunaway
@@ -76,6 +72,7 @@ pub fn run(options: &Options) -> Result<()> {
         {
             run_alone()
         }
+        Software::Chart if options.is_alone => chart::serve(),
         Software::Chart => chart::run(),
         Software::Kubernetes => kubernetes::run(),
         Software::KubernetesBackup => kubernetes::run_with_backup(),

@@ -11,8 +11,8 @@ use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
 use tokio::net::UdpSocket;
 
-use super::Daemon;
 use super::documented::configuration;
+use crate::daemon::Daemon;
 
 /// When a question is asked again. CoreDNS gives up its own requests after five seconds.
 const ANSWER_LIMIT: Duration = Duration::from_secs(6);

@@ -67,6 +67,12 @@ pub(super) fn add_addresses() -> Result<()> {
     Ok(())
 }
 
+/// Prepares a control plane with ferrod in etcd's place.
+pub(super) fn on_one_member(folder: &Path) -> Result<ControlPlane> {
+    let [image] = Page::read(PAGE)?.blocks("A new cluster with ferrod in etcd's place")?;
+    ControlPlane::new(Machine::new(folder.join("cp1"))?, &image)
+}
+
 /// Starts three members, and prepares a control plane that keeps its objects there.
 pub(super) fn on_three_members(folder: &Path) -> Result<(Members, ControlPlane)> {
     on_three_members_of(folder, Server::Ferrod, "")

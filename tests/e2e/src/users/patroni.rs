@@ -8,8 +8,8 @@ use ferrod_harness::binaries;
 use ferrod_harness::clock::poll;
 use ferrod_harness::{Cluster, PATIENCE, Program, free_port, run_test};
 
-use super::Daemon;
 use super::documented::configuration;
+use crate::daemon::Daemon;
 
 /// The key in which Patroni's leader stores how much PostgreSQL has written.
 const STATUS: &str = "/service/main/status";

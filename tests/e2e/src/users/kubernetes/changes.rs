@@ -12,7 +12,7 @@ use ferrod_harness::clock::{now, poll};
 use serde_json::Value;
 
 use super::control_plane::Kubectl;
-use crate::users::Daemon;
+use crate::daemon::Daemon;
 
 /// Changes one object again and again in the background.
 pub(crate) struct Changes {

@@ -16,7 +16,7 @@ use ferrod_harness::pages;
 use serde_json::Value;
 
 use super::machine::{CONFIGURATION, Machine};
-use crate::users::Daemon;
+use crate::daemon::Daemon;
 
 /// What `kubeadm init` does, as far as it needs no kubelet.
 const INIT: &str = "kubeadm config validate --config kubeadm.yaml
@@ -74,12 +74,18 @@ impl ControlPlane {
         self.machine.shell_in(folder, commands)
     }
 
-    /// Starts all static pods that do not run, and then the nodes.
-    pub(crate) async fn start(&mut self) -> Result<()> {
+    /// Starts all static pods that do not run.
+    pub(crate) async fn start_static_pods(&mut self) -> Result<()> {
         // Their alphabetical order is that in which they need each other.
         for name in self.manifests()? {
             self.start_pod(&name).await?;
         }
+        Ok(())
+    }
+
+    /// Starts them, and then the simulated nodes.
+    pub(crate) async fn start(&mut self) -> Result<()> {
+        self.start_static_pods().await?;
         if self.nodes.as_mut().is_none_or(|nodes| !nodes.is_running()) {
             let stages = workspace().join("tests/e2e/src/users/kubernetes/stages.yaml");
             let mut kwok = Command::new(binaries::of_tool("kwok", "kwok")?);
@@ -167,7 +173,7 @@ impl ControlPlane {
 
 impl Kubectl {
     /// A command that is yet to be started.
-    pub(super) fn command(&self, words: &[&str]) -> Command {
+    pub(crate) fn command(&self, words: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command
             .args(words)

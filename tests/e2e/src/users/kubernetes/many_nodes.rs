@@ -13,8 +13,7 @@ use ferrod_harness::usage::{anonymous_memory, usage};
 use ferrod_proto::usage::UsageRequest;
 use serde_json::json;
 
-use super::machine::Machine;
-use super::{ControlPlane, PAGE, Page, add_addresses, start_pods, wait_for_pods};
+use super::{ControlPlane, add_addresses, on_one_member, start_pods, wait_for_pods};
 
 const LEASES: &str = "/registry/leases/kube-node-lease/many-";
 /// The controllers give up a node whose lease was not renewed for this long.
@@ -28,8 +27,7 @@ const PODS: usize = 200;
 pub(crate) fn run(nodes: usize) -> Result<()> {
     add_addresses()?;
     run_test(async |folder| {
-        let [image] = Page::read(PAGE)?.blocks("A new cluster with ferrod in etcd's place")?;
-        let mut control_plane = ControlPlane::new(Machine::new(folder.join("cp1"))?, &image)?;
+        let mut control_plane = on_one_member(folder)?;
         control_plane.start().await?;
         start_pods(&control_plane)?;
         create_nodes(&control_plane, folder, nodes)?;

@@ -13,7 +13,7 @@ use ferrod_harness::stored_data::StoredData;
 use super::at_rest;
 use super::control_plane::ControlPlane;
 use super::machine::Machine;
-use crate::users::Daemon;
+use crate::daemon::Daemon;
 
 /// The files that the page tells to copy.
 const CERTIFICATES: [&str; 5] = ["ca.crt", "server.crt", "server.key", "peer.crt", "peer.key"];
