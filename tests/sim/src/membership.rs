@@ -167,10 +167,12 @@ mod tests {
             );
         }
         let steps = ferrod_replica::internal::autopilot::Step::LABELS;
-        for event in steps
-            .iter()
-            .chain(&["init", "recover", "set aside", "healed by itself"])
-        {
+        for event in steps.iter().filter(|step| **step != "update-url").chain(&[
+            "init",
+            "recover",
+            "set aside",
+            "healed by itself",
+        ]) {
             assert!(events.contains_key(event), "never happens: {event}");
         }
     }

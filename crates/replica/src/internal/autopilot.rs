@@ -34,7 +34,7 @@ pub use join::{Joining, check_join};
 pub use leader::Autopilot;
 pub use mutants::AutopilotMutant;
 pub use recover::{RecoverRefusal, RecoveryPlan, check_recovery, plan_recovery};
-pub use standing::{Backups, Holdings, Roster, RosterEntry, Standing};
+pub use standing::{Backups, Holdings, RECOVERY_BUMP, Roster, RosterEntry, Standing};
 pub use start::{Fate, Hold, StartCheck};
 pub use survey::{Listing, Survey};
 pub use view::Leadership;

@@ -25,6 +25,8 @@ pub(super) use current_file::CurrentFile;
 pub(super) enum Restart {
     /// Some member says that this one was removed. It must not serve, but keeps its data so far.
     Removed,
+    /// Its data seem to be an older copy, so it must pass the checks of a start again.
+    Outdated,
     /// A leader goes on without the data of this member, so they are set aside.
     SetAside,
     /// This member is the survivor of `cluster recover`.

@@ -20,6 +20,9 @@ use super::{
 };
 use crate::error::Error;
 
+const STRAY: &str =
+    "it has served alone beside its cluster: start the other members, which replace it";
+
 /// What all runs of a process share. Without a members file, there is only one.
 pub(super) struct Runs<'a> {
     pub(super) host: Host,
@@ -149,7 +152,14 @@ impl Runs<'_> {
         let config = self.complete_config(agent.as_deref(), initialized).await?;
         announce::start(&config, runtimes, initialized);
         let new = match (initialized, &agent) {
-            (true, _) => join::check_data(&config).map(|()| None)?,
+            (true, None) => join::check_data(&config).map(|()| None)?,
+            (true, Some(agent)) => match join::check_data(&config) {
+                Err(Error::Start(_)) => {
+                    fate::until_dispensable(agent, &listeners, STRAY, None).await?;
+                    return Ok(Break(Restart::SetAside));
+                }
+                checked => checked.map(|()| None)?,
+            },
             (false, Some(_)) => admitted,
             (false, None) => Some(join::identify(&config, &listeners).await?),
         };

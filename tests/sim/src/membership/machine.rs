@@ -7,7 +7,7 @@ use ferrod_node::internal::Mandate;
 use ferrod_node::{Core, LogIndex, MemberId, ReadId, Role, Term};
 use ferrod_recovery::internal::{Doubt, MemberCondition};
 use ferrod_replica::internal::autopilot::{
-    Autopilot, Hold, Holdings, Listing, Roster, Standing, StartCheck, Step,
+    Autopilot, Hold, Holdings, Listing, RECOVERY_BUMP, Roster, Standing, StartCheck, Step,
 };
 
 use super::disk::Disk;
@@ -163,7 +163,7 @@ impl Machine {
             last_index: disk.log.last(),
             applied: disk.store.point.applied,
             roster: disk.store.roster.clone(),
-            ..Holdings::default()
+            revision: disk.era.cast_signed() * RECOVERY_BUMP,
         };
         Some(Standing {
             name: name(at),

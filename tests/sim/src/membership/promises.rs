@@ -230,6 +230,7 @@ impl Site {
         match step.kind {
             StepKind::Add(_) => self.check_pace(&member.record, &disk.store.roster, step)?,
             StepKind::RemoveReplaced => {}
+            StepKind::UpdateUrl(_) => anyhow::bail!("no machine changes its URL"),
             StepKind::RemoveUnlisted => ensure!(!is_listed, "it is listed"),
             StepKind::RemoveSilent => {
                 let silence = TICK * (self.tick - member.record.heard_at[&step.id]);

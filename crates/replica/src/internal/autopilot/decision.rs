@@ -45,6 +45,8 @@ pub enum StepKind {
     RemoveUnlisted,
     /// It becomes a learner with this peer URL.
     Add(String),
+    /// It gets this peer URL, at which it is listed and answers.
+    UpdateUrl(String),
     /// It becomes the leader.
     HandOver,
 }
@@ -84,23 +86,29 @@ pub enum Blocked {
         "{0} has lost its data repeatedly, and is admitted after a delay: check that its data directory survives a restart"
     )]
     BackingOff(String),
+    /// As for an admission, the new URL is not trusted.
+    #[error(
+        "{0} has another peer URL than the members file says, and peers are not verified: run `ferroctl member update`"
+    )]
+    UrlDiffers(String),
 }
 
 impl Step {
     /// All values of [`Step::label`].
-    pub const LABELS: [&str; 6] = [
+    pub const LABELS: [&str; 7] = [
         "remove-replaced",
         "remove-silent",
         "promote",
         "remove-unlisted",
         "add",
         "hand-over",
+        "update-url",
     ];
 
     /// Its kind, for a metric.
     #[must_use]
     pub fn label(&self) -> &'static str {
-        let [replaced, silent, promote, unlisted, add, hand_over] = Step::LABELS;
+        let [replaced, silent, promote, unlisted, add, hand_over, update] = Step::LABELS;
         match self.kind {
             StepKind::RemoveReplaced => replaced,
             StepKind::RemoveSilent => silent,
@@ -108,6 +116,7 @@ impl Step {
             StepKind::RemoveUnlisted => unlisted,
             StepKind::Add(_) => add,
             StepKind::HandOver => hand_over,
+            StepKind::UpdateUrl(_) => update,
         }
     }
 
@@ -129,6 +138,11 @@ impl Step {
                 },
                 LEARNERS_MAX,
             )),
+            StepKind::UpdateUrl(url) => Some(MemberChange::Update(Member {
+                id,
+                peer_urls: vec![url.clone()],
+                ..Member::default()
+            })),
             StepKind::HandOver => None,
         }
     }
@@ -138,12 +152,14 @@ impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (verb, reason) = match self.kind {
             StepKind::RemoveReplaced => ("remove", "an empty process answers in its place"),
-            StepKind::RemoveSilent => {
-                ("remove", "it is silent, and another member takes its place")
-            }
+            StepKind::RemoveSilent => (
+                "remove",
+                "it is silent, and the voters are complete without it",
+            ),
             StepKind::Promote => ("promote", "it is ready, and a voter is missing"),
             StepKind::RemoveUnlisted => ("remove", "the members file does not list it"),
             StepKind::Add(_) => ("add", "it is listed, and waits without data"),
+            StepKind::UpdateUrl(_) => ("update the URL of", "it answers at the listed one"),
             StepKind::HandOver => ("hand over to", "the leader is unlisted or avoids leading"),
         };
         write!(f, "{verb} {}: {reason}", self.name)
@@ -152,7 +168,7 @@ impl fmt::Display for Step {
 
 impl Blocked {
     /// All values of [`Blocked::label`].
-    pub const LABELS: [&str; 8] = [
+    pub const LABELS: [&str; 9] = [
         "paused",
         "unmanaged-member",
         "second-cluster",
@@ -161,6 +177,7 @@ impl Blocked {
         "quorum-at-risk",
         "unverified-peers",
         "backing-off",
+        "url-differs",
     ];
 
     /// Its kind, for a metric.
@@ -175,6 +192,7 @@ impl Blocked {
             quorum,
             peers,
             delay,
+            url,
         ] = Blocked::LABELS;
         match self {
             Blocked::Paused => paused,
@@ -185,6 +203,7 @@ impl Blocked {
             Blocked::QuorumAtRisk(_) => quorum,
             Blocked::UnverifiedPeers(_) => peers,
             Blocked::BackingOff(_) => delay,
+            Blocked::UrlDiffers(_) => url,
         }
     }
 }

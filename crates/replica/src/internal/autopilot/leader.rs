@@ -34,6 +34,7 @@ impl Autopilot {
             .chain(self.remove_silent(&view).map(Ok))
             .chain(self.promote(&view).map(Ok))
             .chain(remove_unlisted(&view))
+            .chain(update_url(&view))
             .chain(self.add(&view))
             .chain(self.hand_over(&view).map(Ok));
         // A step that is forbidden does not hold up those after it.
@@ -56,7 +57,10 @@ impl Autopilot {
 
     /// Every step passes here.
     fn take(&mut self, step: Step, view: &View<'_>) -> Decision {
-        assert_ne!(step.id, view.survey.own.id, "the leader changes itself");
+        assert!(
+            step.id != view.survey.own.id || matches!(step.kind, StepKind::UpdateUrl(_)),
+            "the leader changes its own role"
+        );
         assert_eq!(
             matches!(step.kind, StepKind::Add(_)),
             !view.own.roster.present.contains_key(&step.id),
@@ -141,6 +145,22 @@ fn remove_replaced(view: &View<'_>) -> impl Iterator<Item = Due> {
     view.members.iter().filter(is_gone).filter_map(|member| {
         let checked = view.check_applicant(view.applicant_at(member.listed_at?)?);
         Some(checked.map(|()| member.step(StepKind::RemoveReplaced)))
+    })
+}
+
+fn update_url(view: &View<'_>) -> impl Iterator<Item = Due> {
+    view.members.iter().filter_map(|member| {
+        let url = member
+            .listed_at
+            .filter(|url| !member.entry.peer_urls.contains(url))?;
+        view.survey
+            .at(url)
+            .filter(|answer| answer.id == member.id && answer.data.is_some())?;
+        // Whoever answers there would get all data.
+        Some(match view.leadership.may_admit {
+            true => Ok(member.step(StepKind::UpdateUrl(url.clone()))),
+            false => Err(Blocked::UrlDiffers(member.name.clone())),
+        })
     })
 }
 

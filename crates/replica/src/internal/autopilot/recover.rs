@@ -29,7 +29,7 @@ pub enum RecoverRefusal {
     HasLeader(String),
     /// There could be one.
     #[error(
-        "a majority of the voters answers with sound data: check the network between them, and restart those that hold back"
+        "a majority of the voters answers with sound data: check that they reach each other at the peer URLs that they had with their last leader, and restart those that hold back. Otherwise stop all but one, and name them in --lost"
     )]
     HasMajority,
     /// Two commands at once.

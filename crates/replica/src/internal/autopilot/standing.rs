@@ -8,6 +8,10 @@ use ferrod_store::Members;
 
 use super::AutopilotMutant;
 
+/// By how much `recover` raises the revision. Clients may have seen revisions that are lost, and must never
+/// see them with other contents.
+pub const RECOVERY_BUMP: i64 = 1_000_000_000;
+
 /// The answer of a process that has a members file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Standing {
@@ -93,8 +97,28 @@ impl Standing {
         let is_mutual =
             self.id != other.id && is_removed(&other.id) && its.roster.removed.contains(&self.id);
         let is_undone = its.leader.is_some() && its.roster.present.keys().any(is_removed);
+        let is_split = (self.is_alone_unlike(other) && own.is_raised_above(its))
+            || (other.is_alone_unlike(self) && its.is_raised_above(own));
         own.is_foreign_to(its)
-            || ((is_mutual || is_undone) && !AutopilotMutant::ForkUnnoticed.is_on())
+            || ((is_mutual || is_undone || is_split) && !AutopilotMutant::ForkUnnoticed.is_on())
+    }
+
+    /// Whether these data are a copy from when their member was the only voter, as the other's data prove.
+    /// Such a copy needs nobody to confirm it as the leader.
+    pub(super) fn is_outdated_by(&self, other: &Standing) -> bool {
+        self.is_alone_unlike(other) && !self.is_rival_of(other)
+    }
+
+    /// Only a sole voter can commit a second one, so it cannot have missed that.
+    fn is_alone_unlike(&self, other: &Standing) -> bool {
+        let Some((own, its)) = self.data.as_ref().zip(other.data.as_ref()) else {
+            return false;
+        };
+        own.cluster == its.cluster
+            && own.roster.voters().eq([self.id])
+            && (own.leader.is_some() || own.applied == own.last_index)
+            && its.roster.voters().any(|voter| voter != self.id)
+            && !own.roster.has_removed_any_of(&its.roster)
     }
 }
 
@@ -123,6 +147,11 @@ impl Holdings {
             )
     }
 
+    /// Whether a recovery or a restore has raised this revision, and not the other.
+    fn is_raised_above(&self, other: &Holdings) -> bool {
+        self.revision.saturating_sub(other.revision) > RECOVERY_BUMP / 2
+    }
+
     /// Whether both know their cluster, and it is not the same.
     pub(super) fn is_foreign_to(&self, other: &Holdings) -> bool {
         self.cluster != other.cluster && self.cluster != 0 && other.cluster != 0
@@ -134,6 +163,11 @@ impl Roster {
     pub fn voters(&self) -> impl Iterator<Item = MemberId> {
         let voters = self.present.iter().filter(|(_, entry)| !entry.is_learner);
         voters.map(|(id, _)| *id)
+    }
+
+    /// An older copy of the other roster has not.
+    pub(super) fn has_removed_any_of(&self, other: &Roster) -> bool {
+        other.present.keys().any(|id| self.removed.contains(id))
     }
 
     pub(super) fn has_url(&self, url: &str) -> bool {

@@ -32,6 +32,16 @@ pub enum Hold {
     /// One id must not vote from two disks.
     #[error("the data directory is that of {0}: mount the right one, or wait for a leader")]
     Misplaced(String),
+    /// It would serve old data alone.
+    #[error(
+        "the data are an older copy, as those of {0} show: start the other members, which replace this one"
+    )]
+    Outdated(String),
+    /// That one is about to notice.
+    #[error(
+        "{0} serves alone from an older copy of its data: stop it, unless it does so by itself"
+    )]
+    OutdatedLeader(String),
     /// Only a person can choose between two histories.
     #[error(
         "{0} belongs to a second cluster with the same members file: decide which data to keep, move the other data directories away, and restart"
@@ -62,7 +72,25 @@ impl StartCheck {
             return give_way(survey, own)
                 .unwrap_or_else(|| Fate::Hold(Hold::Misplaced(owner.clone())));
         }
-        if let Some(fate) = overtaken(survey, own).or_else(|| by_leader(survey.own.id, &fellows)) {
+        if let Some((witness, _)) = fellows
+            .iter()
+            .find(|(other, _)| survey.own.is_outdated_by(other))
+        {
+            let hold = self
+                .held
+                .insert(Hold::Outdated(witness.name.clone()))
+                .clone();
+            return give_way(survey, own).unwrap_or(Fate::Hold(hold));
+        }
+        let misleads = |(other, data): &&(&Standing, &Holdings)| {
+            data.leader.is_some() && other.is_outdated_by(&survey.own)
+        };
+        if let Some((leader, _)) = fellows.iter().find(misleads) {
+            return Fate::Hold(Hold::OutdatedLeader(leader.name.clone()));
+        }
+        if let Some(fate) =
+            overtaken(survey, own).or_else(|| by_leader(survey.own.id, own, &fellows))
+        {
             return fate;
         }
         let id = survey.own.id;
@@ -98,22 +126,25 @@ fn give_way(survey: &Survey, own: &Holdings) -> Option<Fate> {
     own.leader.is_none().then_some(Fate::SetAside { leader })
 }
 
-/// A member has data only after its admission was committed, so a confirmed roster without it has left
-/// it behind. That need not say "removed": a survivor may never have heard of it.
-fn by_leader(id: MemberId, fellows: &[(&Standing, &Holdings)]) -> Option<Fate> {
+/// A confirmed roster need not say "removed": a survivor may never have heard of this member. But neither
+/// have older copies of the others' data. Unlike these, a survivor has removed some of its fellows.
+fn by_leader(id: MemberId, own: &Holdings, fellows: &[(&Standing, &Holdings)]) -> Option<Fate> {
     let confirmed = fellows.iter().filter_map(|(other, data)| {
         let believed = (Mutant::AnybodySetsAside.is_on() && other.id != id).then_some(other.id);
-        Some((data.leader.or(believed)?, &data.roster))
+        Some((data.leader.or(believed)?, &data.roster, &other.name))
     });
-    let (leader, roster) = confirmed.max_by_key(|(_, roster)| {
+    let (leader, roster, name) = confirmed.max_by_key(|(_, roster, _)| {
         (
             roster.removed.contains(&id),
             roster.present.contains_key(&id),
         )
     })?;
+    let is_left_behind =
+        !own.roster.present.contains_key(&id) || roster.has_removed_any_of(&own.roster);
     Some(match roster.present.contains_key(&id) {
         true => Fate::Run,
-        false => Fate::SetAside { leader },
+        false if is_left_behind => Fate::SetAside { leader },
+        false => Fate::Hold(Hold::Rival(name.clone())),
     })
 }
 

@@ -121,6 +121,7 @@ impl Rig {
             ("cluster", Some(data)) => data.cluster = value,
             ("leader", Some(data)) => data.leader = MemberId(value).known(),
             ("applied", Some(data)) => data.applied = LogIndex(value),
+            ("revision", Some(data)) => data.revision = value.cast_signed(),
             ("term", Some(data)) => data.last_term = Term(value),
             ("index", Some(data)) => data.last_index = LogIndex(value),
             ("full", Some(data)) => data.has_disk_trouble = true,

@@ -108,9 +108,14 @@ impl<'a> View<'a> {
         {
             return Err(Blocked::Unmanaged(member.name.clone()));
         }
+        // The barrier has confirmed it.
+        let mut own = survey.own.clone();
+        if let Some(data) = &mut own.data {
+            data.leader = Some(own.id);
+        }
         if let Some((rival, _)) = survey
             .holders()
-            .find(|(other, _)| survey.own.is_rival_of(other))
+            .find(|(other, _)| own.is_rival_of(other) || own.is_outdated_by(other))
             && !Mutant::SecondClusterIgnored.is_on()
         {
             return Err(Blocked::SecondCluster(rival.name.clone()));

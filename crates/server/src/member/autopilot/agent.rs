@@ -24,6 +24,7 @@ use super::wire::Question;
 use crate::member::lost_files;
 use crate::probe::Outages;
 
+const ADMITS_NOBODY: &str = "WARNING: no member can join or rejoin it, because clients must authenticate but peers have no verified certificates";
 /// Time for the response to a command to leave, before its connection is closed.
 const RESPONSE_TIME: Duration = Duration::from_millis(100);
 
@@ -128,6 +129,20 @@ impl Agent {
             .max(Duration::from_secs(1))
     }
 
+    /// A new member gets all data. If clients must prove who they are, so must it.
+    pub(super) fn may_admit(&self) -> bool {
+        let (security, file) = (&self.config.security, self.file.get());
+        let has_users = match &*self.stage.lock() {
+            Stage::Opened(engine) | Stage::Running(engine) => engine
+                .upgrade()
+                .is_some_and(|it| it.cluster.auth_version().0),
+            Stage::Empty(_) | Stage::Closed(_) => false,
+        };
+        let is_encrypted = file.members.values().all(|url| url.scheme().is_secure());
+        !(has_users || security.clients.required)
+            || (is_encrypted && security.peers.required && security.peers.pair.is_some())
+    }
+
     /// Shows this process as acting until the permit is dropped. `None` if it acts already.
     pub(super) fn begin_acting(&self) -> Option<SemaphorePermit<'_>> {
         self.idle
@@ -172,6 +187,9 @@ impl Agent {
                 Some(engine) => {
                     let blocked = engine.metrics.autopilot.blocked();
                     remark = remark.or(blocked.map(|(_, advice)| advice));
+                    if !self.may_admit() {
+                        remark.get_or_insert_with(|| ADMITS_NOBODY.to_owned());
+                    }
                     let confirms = question.leader && matches!(stage, Stage::Running(_));
                     (engine.member, Some(self.holdings(&engine, confirms).await))
                 }

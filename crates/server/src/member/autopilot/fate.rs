@@ -8,7 +8,7 @@ use ferrod_datadir::internal::is_half;
 use ferrod_env::RealDisk;
 use ferrod_node::MemberId;
 use ferrod_peer::internal::Waiter;
-use ferrod_replica::internal::autopilot::{Fate, StartCheck};
+use ferrod_replica::internal::autopilot::{Fate, Hold, Roster, StartCheck};
 use ferrod_wal::Identity;
 
 use super::agent::{Agent, Stage};
@@ -38,8 +38,7 @@ pub(in crate::member) async fn before_raft(
 ) -> Result<Option<Restart>, Error> {
     let is_marked = forcing::is_marked(&agent.config)?;
     let _acting = is_marked.then(|| agent.begin_acting());
-    // The latest removals may be in the log alone.
-    while opened.is_replaying() && !opened.engine.is_disk_full() {
+    while !knows_members(opened) && !opened.engine.is_disk_full() {
         tokio::time::sleep(APPLIED_POLL).await;
     }
     agent.enter(Stage::Opened(Arc::downgrade(&opened.engine)));
@@ -58,6 +57,21 @@ pub(in crate::member) async fn before_raft(
     () = agent.ordered() => Ok(Some(Restart::Force)),
     checked = checks => checked,
     }
+}
+
+/// The latest changes may be in the log alone. A sole voter commits all of that by itself.
+fn knows_members(opened: &Opened) -> bool {
+    let engine = &opened.engine;
+    if opened.is_replaying() {
+        return false;
+    }
+    let status = engine.node.status();
+    let is_alone = Roster::from(&engine.cluster.load().members)
+        .voters()
+        .eq([engine.member]);
+    !is_alone
+        || status.recovering
+        || (status.applied > opened.committed_at_start() && status.applied == status.last)
 }
 
 async fn decide(
@@ -95,7 +109,7 @@ pub(in crate::member) async fn removed_while_damaged(agent: &Agent) {
     let identity = ferrod_wal::identify(&RealDisk, &agent.config.wal_dir());
     agent.enter(Stage::Closed(identity.ok().flatten()));
     let surveyor = Surveyor::new(agent);
-    while !is_removed(&surveyor).await {
+    while reconsider(&surveyor).await != Some(Restart::SetAside) {
         tokio::time::sleep(PAUSE).await;
     }
 }
@@ -175,14 +189,15 @@ pub(in crate::member) async fn until_dispensable(
     }
 }
 
-/// Whether a leader confirms that this member is none any more.
-pub(super) async fn is_removed(surveyor: &Surveyor<'_>) -> bool {
+/// Whether a member that has started must end its run.
+pub(super) async fn reconsider(surveyor: &Surveyor<'_>) -> Option<Restart> {
     let mut round = surveyor.ask(Question::LEADER).await;
     round.survey.own.is_acting = false;
-    matches!(
-        StartCheck::default().decide(&round.survey),
-        Fate::SetAside { .. }
-    )
+    match StartCheck::default().decide(&round.survey) {
+        Fate::SetAside { .. } => Some(Restart::SetAside),
+        Fate::Hold(Hold::Outdated(_)) => Some(Restart::Outdated),
+        Fate::Hold(_) | Fate::Run => None,
+    }
 }
 
 /// Makes room for a new member, between two runs.

@@ -19,7 +19,7 @@ use ferrod_mvcc::backend::Backend;
 use ferrod_node::{
     ConfState, DurableLog, HardState, LogBatch, LogIndex, MemberId, ReadyNumber, SnapshotMeta, Term,
 };
-use ferrod_replica::internal::autopilot::Standing;
+use ferrod_replica::internal::autopilot::{RECOVERY_BUMP, Standing};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
@@ -27,8 +27,6 @@ use crate::member::open::{Opened, log_options};
 use crate::member::recovery::force_new_cluster::check_log;
 
 const FILE: StateFile = StateFile::named(layout::FORCING);
-/// Clients may have seen revisions that are lost. They must never see them with other contents.
-const BUMP: i64 = 1_000_000_000;
 const APPLIED_POLL: Duration = Duration::from_millis(2);
 
 #[derive(Serialize, Deserialize)]
@@ -106,7 +104,7 @@ pub(in crate::member) async fn advance(
         tracing::warn!(revision, "recovered the cluster from this member alone");
         return Ok(None);
     }
-    let wanted = revision.checked_add(BUMP);
+    let wanted = revision.checked_add(RECOVERY_BUMP);
     let wanted = wanted
         .ok_or_else(|| Error::Start(format!("revision {revision} is too high to be raised")))?;
     write(config, Some(wanted))?;

@@ -37,7 +37,7 @@ pub(in crate::member) async fn follow(
     };
     tokio::select! {
         () = agent.ordered() => Restart::Force,
-        () = stepper.until_removed() => Restart::SetAside,
+        restart = stepper.run() => restart,
     }
 }
 
@@ -51,7 +51,7 @@ struct Stepper<'a> {
 }
 
 impl Stepper<'_> {
-    async fn until_removed(mut self) {
+    async fn run(mut self) -> Restart {
         loop {
             self.share_file();
             let leader = self.engine.node.status().soft.leader.known();
@@ -65,9 +65,9 @@ impl Stepper<'_> {
             let is_near =
                 |id| id == self.engine.member || self.engine.peers.active_since(id).is_some();
             if (!leader.is_some_and(is_near) || blocked.is_some())
-                && fate::is_removed(&self.surveyor).await
+                && let Some(restart) = fate::reconsider(&self.surveyor).await
             {
-                return;
+                return restart;
             }
             tokio::time::sleep(pause).await;
         }
@@ -110,7 +110,7 @@ impl Stepper<'_> {
             term: mandate.term(),
             now: engine.clock.now(),
             connected: members.into_iter().filter(is_connected).collect(),
-            may_admit: self.may_admit(),
+            may_admit: self.agent.may_admit(),
         };
         let step = match self.autopilot.decide(&survey, &leadership) {
             Decision::Settled => return (PAUSE, None),
@@ -126,14 +126,6 @@ impl Stepper<'_> {
         engine.metrics.autopilot.count_step(step.label());
         self.autopilot.note_taken(&step, engine.clock.now());
         (Duration::ZERO, None)
-    }
-
-    /// A new member gets all data. If clients must prove who they are, so must it.
-    fn may_admit(&self) -> bool {
-        let (security, file) = (&self.agent.config.security, self.agent.file.get());
-        let is_protected = security.clients.required || self.engine.cluster.auth_version().0;
-        let is_encrypted = file.members.values().all(|url| url.scheme().is_secure());
-        !is_protected || (is_encrypted && security.peers.required && security.peers.pair.is_some())
     }
 
     fn show(&self, blocked: Option<&Blocked>) {
