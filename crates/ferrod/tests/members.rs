@@ -86,7 +86,7 @@ fn insist(port: u16, method: &str, path: &str, value: &str) -> String {
     for _ in 0..ATTEMPTS {
         last = ask(port, method, path, value);
         match last {
-            Some((200 | 201, body)) => return body,
+            Some((200 | 201 | 204, body)) => return body,
             _ => std::thread::park_timeout(PAUSE),
         }
     }
@@ -99,11 +99,11 @@ impl Member {
     }
 }
 
-/// Writes a members file with one voter. All members that start afterwards use it.
-fn list(dir: &Path, ports: &[Ports], numbers: &[usize]) {
+/// Writes a members file. All members that start afterwards use it.
+fn list(dir: &Path, ports: &[Ports], voters: usize, numbers: &[usize]) {
     let line = |number: &usize| format!("  m{number}: http://127.0.0.1:{}\n", ports[*number].1);
     let text = format!(
-        "voters: 1\nmembers:\n{}",
+        "voters: {voters}\nmembers:\n{}",
         String::from_iter(numbers.iter().map(line))
     );
     std::fs::write(dir.join("members.yaml"), text).unwrap();
@@ -154,7 +154,7 @@ fn an_interrupted_recovery_raises_the_revision_once() {
     let marker = dir.join("m0/member/forcing");
     std::fs::write(&marker, ORDERED).unwrap();
     assert!(!start(dir, &ports, 0).process.wait().unwrap().success());
-    list(dir, &ports, &[0]);
+    list(dir, &ports, 1, &[0]);
     for contents in [ORDERED, RAISING] {
         std::fs::write(&marker, contents).unwrap();
         let member = start(dir, &ports, 0);
@@ -173,7 +173,7 @@ fn a_damaged_member_that_cannot_recover_is_replaced() {
     let voter = start(dir, &ports[..1], 0);
     voter.insist("PUT", "key", "kept");
     drop(voter);
-    list(dir, &ports, &[0, 1]);
+    list(dir, &ports, 1, &[0, 1]);
     let [_voter, spare] = [0, 1].map(|number| start(dir, &ports, number));
     let serves = |spare: &Member| insist(spare.port, "GET", "/readyz?exclude=non_learner", "");
     serves(&spare);
@@ -188,13 +188,13 @@ fn a_damaged_member_that_cannot_recover_is_replaced() {
 fn a_cluster_moves_to_a_machine_whose_file_names_no_old_member() {
     let dir = tempfile::tempdir().unwrap();
     let (dir, ports) = (dir.path(), free_ports::<2>());
-    list(dir, &ports, &[0]);
+    list(dir, &ports, 1, &[0]);
     let old = start(dir, &ports, 0);
     insist(old.port, "GET", "/livez", "");
     assert_eq!(ask(old.port, "GET", "/readyz", "").unwrap().0, 503);
     while insist(ports[0].1, "POST", "/autopilot/init", "").contains(r#""outcome":"waiting""#) {}
     old.insist("PUT", "key", "kept");
-    list(dir, &ports, &[1]);
+    list(dir, &ports, 1, &[1]);
     let new = start(dir, &ports, 1);
     insist(new.port, "GET", "/readyz", "");
     assert_eq!(new.insist("GET", "key", ""), "kept");
@@ -204,6 +204,38 @@ fn a_cluster_moves_to_a_machine_whose_file_names_no_old_member() {
     };
     assert!((0..ATTEMPTS).any(is_set_aside));
     insist(old.port, "GET", "/livez", "");
+}
+
+/// covers: M-13
+#[test]
+fn an_older_copy_of_the_founder_gives_way_to_the_majority() {
+    fn copy(from: &Path, to: &Path) {
+        std::fs::create_dir(to).unwrap();
+        for entry in std::fs::read_dir(from).unwrap().map(Result::unwrap) {
+            match (entry.path(), to.join(entry.file_name())) {
+                (from, to) if from.is_dir() => copy(&from, &to),
+                (from, to) => drop(std::fs::copy(from, to).unwrap()),
+            }
+        }
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, ports) = (dir.path(), free_ports::<3>());
+    start(dir, &ports[..1], 0).insist("PUT", "key", "old");
+    copy(&dir.join("m0"), &dir.join("copy"));
+    list(dir, &ports, 3, &[0, 1, 2]);
+    let members = [0, 1, 2].map(|number| start(dir, &ports, number));
+    for member in members.iter().chain(&members) {
+        member.insist("PUT", "key", "new");
+    }
+    drop(members);
+    std::fs::remove_dir_all(dir.join("m0")).unwrap();
+    std::fs::rename(dir.join("copy"), dir.join("m0")).unwrap();
+    let founder = start(dir, &ports, 0);
+    assert_eq!(founder.insist("GET", "key", ""), "old");
+    let others = [1, 2].map(|number| start(dir, &ports, number));
+    assert_eq!(others[0].insist("GET", "key", ""), "new");
+    insist(founder.port, "GET", "/readyz?exclude=non_learner", "");
+    assert!(dir.join("m0/member.removed-1").exists());
 }
 
 #[test]

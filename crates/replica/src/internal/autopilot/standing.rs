@@ -8,8 +8,8 @@ use ferrod_store::Members;
 
 use super::AutopilotMutant;
 
-/// By how much `recover` raises the revision. Clients may have seen revisions that are lost, and must never
-/// see them with other contents.
+/// By how much `recover` raises the revision. Clients may have seen revisions that are lost, and would
+/// otherwise see them again with other contents.
 pub const RECOVERY_BUMP: i64 = 1_000_000_000;
 
 /// The answer of a process that has a members file.

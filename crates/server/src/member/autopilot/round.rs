@@ -123,6 +123,27 @@ impl Round {
         members.map(|(name, url)| (name.as_str(), self.survey.at(url)))
     }
 
+    /// A sentence for each listed URL at which a process with another name answers.
+    pub(super) fn misnamed(&self) -> Vec<String> {
+        let sentence = |(name, url): (&String, &String)| {
+            let other = self
+                .survey
+                .answers
+                .get(url)
+                .filter(|other| &other.name != name)?;
+            Some(format!(
+                "{} answers at {url}, which is listed for {name}",
+                other.name
+            ))
+        };
+        self.survey
+            .listing
+            .members
+            .iter()
+            .filter_map(sentence)
+            .collect()
+    }
+
     /// A row for each URL, by name.
     pub(super) fn describe(&self) -> Vec<ReportedMember> {
         let row = |url: &String| {
@@ -208,13 +229,21 @@ fn describe(standing: &Standing) -> String {
     if data.cluster == 0 {
         return "its data are unusable".to_owned();
     }
+    let owner = data.roster.present.get(&standing.id).map(|own| &own.name);
+    let misplaced = match owner.filter(|owner| !owner.is_empty() && **owner != standing.name) {
+        Some(owner) => format!("it has the data directory of {owner}, so check its volume first; "),
+        None => String::new(),
+    };
     let role = match data.roster.present.get(&standing.id) {
         _ if data.leader == Some(standing.id) => "leader",
         Some(own) if own.is_learner => "learner",
         Some(_) => "voter",
         None => "member",
     };
-    let who = format!("{role} {} of cluster {:x}", standing.id, data.cluster);
+    let who = format!(
+        "{misplaced}{role} {} of cluster {:x}",
+        standing.id, data.cluster
+    );
     match Doubt::ALL
         .into_iter()
         .find(|doubt| data.condition.has(*doubt))
@@ -224,5 +253,46 @@ fn describe(standing: &Standing) -> String {
             "{who}, term {}, index {}, revision {}",
             data.last_term.0, data.last_index.0, data.revision
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ferrod_replica::internal::autopilot::RosterEntry;
+
+    use super::*;
+
+    #[test]
+    fn swapped_urls_and_directories_are_named() {
+        let mut standing = Standing {
+            name: "m2".to_owned(),
+            ..Standing::default()
+        };
+        let mut data = Holdings {
+            cluster: 1,
+            ..Holdings::default()
+        };
+        let entry = RosterEntry {
+            name: "m3".to_owned(),
+            ..RosterEntry::default()
+        };
+        data.roster.present.insert(standing.id, entry);
+        standing.data = Some(data);
+        assert!(describe(&standing).starts_with("it has the data directory of m3"));
+        let mut round = Round {
+            survey: Survey::default(),
+            own_remark: None,
+            remarks: BTreeMap::new(),
+        };
+        round
+            .survey
+            .listing
+            .members
+            .insert("m1".to_owned(), "u".to_owned());
+        round.add("u", Ok(Answer::new(standing, None)));
+        assert_eq!(
+            round.misnamed(),
+            ["m2 answers at u, which is listed for m1"]
+        );
     }
 }

@@ -34,6 +34,7 @@ pub(in crate::member) async fn follow(
         surveyor: Surveyor::new(agent),
         autopilot: Autopilot::default(),
         avoided: Vec::new(),
+        misnamed: Vec::new(),
     };
     tokio::select! {
         () = agent.ordered() => Restart::Force,
@@ -48,6 +49,8 @@ struct Stepper<'a> {
     surveyor: Surveyor<'a>,
     autopilot: Autopilot,
     avoided: Vec<MemberId>,
+    /// Those that the log has told.
+    misnamed: Vec<String>,
 }
 
 impl Stepper<'_> {
@@ -94,7 +97,14 @@ impl Stepper<'_> {
         let Ok(mandate) = engine.mandate().await else {
             return (SHORT_PAUSE, None);
         };
-        let survey = self.surveyor.ask(Question::PLAIN).await.survey;
+        let round = self.surveyor.ask(Question::PLAIN).await;
+        let told = std::mem::replace(&mut self.misnamed, round.misnamed());
+        for reason in self.misnamed.iter().filter(|reason| !told.contains(reason)) {
+            tracing::warn!(
+                reason,
+                "a listed member counts as silent; check the members file and DNS"
+            );
+        }
         let members = Vec::from_iter(
             engine
                 .cluster
@@ -112,7 +122,7 @@ impl Stepper<'_> {
             connected: members.into_iter().filter(is_connected).collect(),
             may_admit: self.agent.may_admit(),
         };
-        let step = match self.autopilot.decide(&survey, &leadership) {
+        let step = match self.autopilot.decide(&round.survey, &leadership) {
             Decision::Settled => return (PAUSE, None),
             Decision::Waiting => return (SHORT_PAUSE, None),
             Decision::Blocked(blocked) => return (PAUSE, Some(blocked)),
