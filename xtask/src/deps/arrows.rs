@@ -22,7 +22,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("node", &["env", "raftlog"]),
     ("tls", &["env"]),
     ("srv", &[]),
-    ("dashboard", &[]),
+    ("dashboard", &["gotext", "proto"]),
     ("bolt", &["env"]),
     ("checksum", &[]),
     ("snapshot", &["bolt", "checksum", "mvcc"]),
@@ -81,9 +81,24 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "ctl",
         &[
-            "checksum", "client", "env", "gotext", "proto", "srv", "undo",
+            "checksum",
+            "client",
+            "dashboard",
+            "env",
+            "gateway",
+            "gotext",
+            "proto",
+            "srv",
+            "undo",
             // Only with the feature `offline`.
-            "archive", "bolt", "config", "datadir", "migrate", "mvcc", "raftlog", "replay",
+            "archive",
+            "bolt",
+            "config",
+            "datadir",
+            "migrate",
+            "mvcc",
+            "raftlog",
+            "replay",
         ],
     ),
     (
@@ -189,7 +204,7 @@ const FENCES: &[(&str, &[&str])] = &[
     ),
     (
         "hyper",
-        &["http", "peer", "client", "proxy", "grpc", "server"],
+        &["http", "peer", "client", "proxy", "ctl", "grpc", "server"],
     ),
     (
         "tokio",
