@@ -6,12 +6,12 @@ import { test } from 'node:test';
 import { watch } from '../../crates/dashboard/page/api.js';
 import { continuousBackup } from '../../crates/dashboard/page/backup.js';
 import * as bytes from '../../crates/dashboard/page/bytes.js';
+import { linear, logarithmic } from '../../crates/dashboard/page/chart.js';
 import { Cluster } from '../../crates/dashboard/page/cluster.js';
 import { difference, hunks } from '../../crates/dashboard/page/difference.js';
 import { readObject } from '../../crates/dashboard/page/kubernetes.js';
 import { level } from '../../crates/dashboard/page/levels.js';
-import { forms, yaml } from '../../crates/dashboard/page/values.js';
-import { verdict } from '../../crates/dashboard/page/verdict.js';
+import { forms, isKubernetes, yaml } from '../../crates/dashboard/page/values.js';
 
 test('keys survive being shown and read', () => {
   for (const key of ['a/b', 'ü – 键', '\xff\0\x01', 'tab\t', 'back\\x41slash', 'a\nb', '']) {
@@ -120,56 +120,33 @@ test('differences keep what is equal', () => {
   assert.equal(text(hunks(difference(long.join('\n'), changed.join('\n')), 1)), '…\n 9\n-10\n+x\n 11\n…');
 });
 
-/** A cluster of three members with these durations in microseconds. */
-function cluster({ leader = 'a', sync = {}, replicate = {}, silent = [], outages = {}, queued = {}, refused = {} } = {}) {
-  const bounds = [100, 1000, 10_000, 100_000, 1_000_000];
-  const slot = (micros) => [[50, micros, bounds.findIndex((bound) => micros < bound), 100]];
-  const report = (id) => ({
-    leader,
-    outage: outages[id],
-    term: 2,
-    committed: 10,
-    applied: 10,
-    latencies: {
-      sync: slot(sync[id] ?? 500),
-      ...(queued[id] && { queued: slot(queued[id]) }),
-      ...(refused[id] && { refused: slot(refused[id]) }),
-      ...(id === leader && { commit: slot(900), 'replicate b': slot(replicate.b ?? 900), 'replicate c': slot(replicate.c ?? 900) }),
-    },
-  });
+/** A cluster of three members, of which the first leads. */
+function cluster() {
+  const slot = (micros) => [[50, micros, 1, 100]];
+  const report = (id) => ({ activity: [[50, 7, id === 'b' ? 900 : 800]], latencies: { sync: slot(500), ...(id === 'a' && { 'replicate b': slot(900) }) } });
   const all = new Cluster();
-  const members = ['a', 'b', 'c'].map((id) => ({ id, report: silent.includes(id) ? null : report(id) }));
-  all.take({ member: 'a', time: 1010, slot_seconds: 20, bounds_micros: bounds, members });
+  const members = ['a', 'b', 'c'].map((id) => ({ id, report: report(id) }));
+  all.take({ member: 'a', time: 1010, slot_seconds: 20, bounds_micros: [100, 1000], members });
   return all;
 }
 
-test('the verdict names what is slow', () => {
-  const judged = (options) => {
-    const { level: found, text } = verdict(cluster(options));
-    return `${found}: ${text}`;
-  };
-  assert.match(judged(), /^good: Writes are fast/);
-  assert.match(judged({ sync: { a: 90_000 } }), /^problem: The disk is slow on a /);
-  assert.match(judged({ sync: { b: 90_000 } }), /^warning: The disk is slow on b /);
-  assert.match(judged({ replicate: { c: 90_000 } }), /^warning: The link from the leader to c /);
-  assert.match(judged({ queued: { b: 900 } }), /^good/);
-  assert.match(judged({ queued: { b: 900_000 } }), /^warning: Requests wait for their turns at b /);
-  assert.match(judged({ refused: { a: 900, c: 900 } }), /^problem: a, c refused 200\srequests /);
-  assert.match(judged({ silent: ['c'] }), /^warning: .*c cannot be reached/);
-  assert.match(judged({ leader: null }), /^problem: There is no leader/);
-  const outages = { a: { rank: 3, reason: 'a full disk' }, b: { rank: 2, reason: 'an alarm' }, c: { rank: 2, reason: 'an alarm' } };
-  assert.equal(judged({ outages, sync: { a: 90_000 } }), 'problem: Writes are refused by b, c: an alarm.');
+test('requests are added up, and sizes are not', () => {
+  assert.deepEqual(cluster().activity, [{ time: 1000, requests: 21, bytes: 900 }]);
 });
 
-test('the verdict names a quota that is nearly used', () => {
-  const judged = (used_bytes, memory_used_bytes) => {
-    const all = cluster();
-    all.members[1].report.quotas = { prefixes: [{ rule: '/a/*/', used_bytes, limit_bytes: 100 }], memory_used_bytes, memory_quota_bytes: 100 };
-    return `${verdict(all).level}: ${verdict(all).text}`;
-  };
-  assert.match(judged(79, 79), /^good/);
-  assert.match(judged(81, 80), /^warning: The limit for \/a\/\*\/ is 81 % used/);
-  assert.match(judged(81, 90), /^problem: The memory quota of b is 90 % used/);
+test('scales reach the highest value', () => {
+  assert.equal(cluster().longest, 900);
+  const { share, grid } = logarithmic(1.9e6);
+  assert.ok(share(1e6) < share(1.9e6) && share(1.9e6) < 1);
+  assert.deepEqual([grid[0], logarithmic(900).grid[0]], [1e7, 1e6]);
+  assert.deepEqual([0, 35, 999, 1001].map((highest) => linear(highest).grid[0]), [2, 40, 1000, 2000]);
+  assert.deepEqual(linear(3000, String, 2).grid, [4096, 2048, 0]);
+});
+
+test('objects of Kubernetes are recognised in each of their forms', () => {
+  const custom = '{"apiVersion":"a/v1","kind":"B","metadata":{}}';
+  assert.ok(['k8s\0', 'k8s:enc:kms:v2:', custom].every((value) => isKubernetes('/registry/a', value)));
+  assert.ok(!isKubernetes('/templates/a', custom) && !isKubernetes('/registry/a', '{"kind":"service"}'));
 });
 
 test('the continuous backup is that of the member that ships', () => {
@@ -181,28 +158,25 @@ test('the continuous backup is that of the member that ships', () => {
     return continuousBackup(all);
   };
   assert.equal(seen(), null);
-  assert.match(seen(idle, idle).text, /^No member that answers ships/);
+  assert.equal(seen(idle, idle), null);
 
-  const { level: found, facts } = seen(idle, shipping, null);
-  assert.equal(found, 'good');
+  const facts = seen(idle, shipping, null);
   assert.match(facts.Restorable, /^from \S+ \S+ until now$/);
   const shown = ['Shipped by', 'Revisions', 'Lag', 'Full backup', 'Last error'].map((name) => facts[name]);
   assert.deepEqual(shown, ['b', '7 to 1,234', 'none', '10 minutes ago', 'none']);
-  assert.equal(seen(shipping, idle, shipping).facts['Shipped by'], 'c');
-  assert.equal(seen({ ...idle, is_shipping: true }).facts.Restorable, 'nothing yet');
+  assert.equal(seen(shipping, idle, shipping)['Shipped by'], 'c');
+  assert.equal(seen({ ...idle, is_shipping: true }).Restorable, 'nothing yet');
 
   const late = seen({ ...shipping, lag_seconds: 90 });
-  assert.deepEqual([late.level, late.facts.Lag], ['warning', '90\u00a0s']);
-  assert.doesNotMatch(late.facts.Restorable, /now/);
-  assert.equal(seen({ ...shipping, lag_seconds: 90, max_lag_seconds: 120 }).level, 'good');
-  assert.match(seen({ ...shipping, other_lines: 1 }).text, /another history/);
-  const mended = seen({ ...shipping, checked_time: 1000, defects: 1 }).facts;
+  assert.equal(late.Lag, '90\u00a0s');
+  assert.doesNotMatch(late.Restorable, /now/);
+  const mended = seen({ ...shipping, checked_time: 1000, defects: 1 });
   assert.deepEqual([facts.Checked, mended.Checked], ['not yet', '10 seconds ago']);
   assert.match(mended['Damage found'], /^1 since/);
   const error = { ...shipping, error: 'access denied', error_time: 1000 };
   const failing = seen({ ...error, error_cause: 'denied' });
-  assert.deepEqual([failing.level, failing.facts['Last error']], ['problem', '10 seconds ago: access denied']);
-  assert.deepEqual([seen(error).level, seen(error).facts['Last error']], ['good', '10 seconds ago, over now: access denied']);
+  assert.equal(failing['Last error'], '10 seconds ago: access denied');
+  assert.equal(seen(error)['Last error'], '10 seconds ago, over now: access denied');
 });
 
 test('latencies are merged over slots', () => {

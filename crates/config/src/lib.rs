@@ -50,6 +50,7 @@ mod prefix_quotas;
 mod renamed;
 mod secrets;
 mod security;
+mod shared_flags;
 mod start_error;
 mod unused_tls;
 mod validate;

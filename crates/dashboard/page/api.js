@@ -144,11 +144,12 @@ export class Rights {
   }
 }
 
-/** Finds out what the user may do. */
-export async function rights() {
-  // Without authentication, everybody may do everything. Only a logged-in user can have fewer rights.
-  if (!user()) return new Rights(null);
-  const { roles = [] } = await call('auth/user/get', { name: user() });
+/** Finds out what the user may do, or that of ferroctl if it is the `relay`. */
+export async function rights(relay) {
+  const name = relay ? relay.user : user();
+  // Without authentication, everybody may do everything. The user of a certificate is not known here, so the server will refuse.
+  if (!name || (relay && !(await call('auth/status')).enabled)) return new Rights(null);
+  const { roles = [] } = await call('auth/user/get', { name });
   if (roles.includes('root')) return new Rights(null);
   const all = await Promise.all(roles.map((role) => call('auth/role/get', { role })));
   return new Rights(all.flatMap(({ perm = [] }) => perm.map((one) => ({ permType: 'READ', ...one }))));

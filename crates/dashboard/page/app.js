@@ -3,6 +3,7 @@
 import { CallError, logIn, logOut, rights, user } from './api.js';
 import { Cluster, follow } from './cluster.js';
 import { Live, ask, field, h } from './dom.js';
+import { findingList, headline } from './findings.js';
 import * as keys from './keys.js';
 import * as latency from './latency.js';
 import * as leases from './leases.js';
@@ -13,8 +14,8 @@ import * as users from './users.js';
 const VIEWS = { latency, cluster: members, keys, leases, usage, users };
 /** A single key has an address too. */
 const KEY = 'key';
-/** Views that need only metrics. */
-const WITHOUT_API = ['latency'];
+/** Views that need only the reports. */
+const WITHOUT_API = ['latency', 'cluster'];
 
 const $ = (selector) => document.querySelector(selector);
 const cluster = new Cluster();
@@ -52,7 +53,10 @@ async function show() {
   $('main').replaceChildren(main);
   const { live, leave } = open;
   try {
-    const may = WITHOUT_API.includes(name) ? null : await rights();
+    await live.until(() => cluster.time > 0 || !cluster.reachable);
+    const needsApi = !WITHOUT_API.includes(name);
+    if (needsApi && !cluster.hasQuorum) await waitForQuorum(main, live);
+    const may = needsApi ? await rights(cluster.relay) : null;
     if (leave.signal.aborted) return;
     await view.show({ main, cluster, live, argument, may, signal: leave.signal, attempt, again: show });
   } catch (error) {
@@ -60,13 +64,22 @@ async function show() {
   }
 }
 
+/** Shows the findings instead of a view whose calls would time out. */
+async function waitForQuorum(main, live) {
+  const notes = [h('p', {}, 'This view opens as soon as the cluster has a quorum.'), findingList(cluster, live)];
+  main.append(...notes);
+  await live.until(() => cluster.hasQuorum);
+  for (const note of notes) note.remove();
+}
+
 /** Shows an error, or the login if that helps. */
 async function explain(error) {
+  if (error.needsLogin && cluster.relay) return tell(`Run ferroctl dashboard with the right --user (${error.message}).`);
   if (error instanceof CallError && error.needsLogin) return logInAgain(user() ? 'Your login has expired.' : 'This cluster wants to know who you are.');
   if (error instanceof CallError && error.isMissing) {
     hasApi = false;
     navigation();
-    return tell('This address shows only latencies. Everything else is at the addresses for clients, if --enable-grpc-gateway is on.');
+    return tell('This address shows only the state of the cluster. Everything else is at the addresses for clients, if --enable-grpc-gateway is on.');
   }
   tell(error.message);
   // Errors of the server are answers; all others are mistakes of this page.
@@ -126,18 +139,11 @@ function navigation() {
   userButton();
 }
 
-/** The line at the top, which a screen reader reads when the leader changes. */
-function state() {
-  if (!cluster.reachable) return 'This member does not answer';
-  if (cluster.outage) return cluster.outage;
-  if (!cluster.leader) return 'No leader';
-  return `Leader ${cluster.name(cluster.leader)}, term ${cluster.term}`;
-}
-
 function changed() {
-  const line = $('.state');
-  if (line.textContent !== state()) line.textContent = state();
-  line.classList.toggle('problem', !cluster.reachable || !cluster.leader || Boolean(cluster.outage));
+  const { severity, text } = headline(cluster);
+  // A screen reader reads this line when it changes.
+  if ($('.state a').textContent !== text) $('.state a').textContent = text;
+  $('.state').className = `state ${severity}`;
   open.live.update();
 }
 
@@ -146,6 +152,11 @@ $('.user').addEventListener('click', () => {
   logOut();
   userButton();
   return show();
+});
+$('.skip').addEventListener('click', (event) => {
+  // The fragment of the address names the view.
+  event.preventDefault();
+  $('main').focus();
 });
 addEventListener('hashchange', async () => {
   await show();

@@ -33,6 +33,7 @@ export function fromArray(array) {
 export function toText(bytes) {
   try {
     const text = decoder.decode(toArray(bytes));
+    // eslint-disable-next-line no-control-regex -- they are what tells binary data from text
     return /[\0-\x08\x0b\x0c\x0e-\x1f\x7f]/.test(text) ? null : text;
   } catch {
     return null;

@@ -1,4 +1,4 @@
-// The state of all members, which this member collects: the only data that the page does not get from the API.
+// The state of all members, which this member or ferroctl collects: the only data that the page does not get from the API.
 //
 // Each answer has the latencies of the slots after the last one that is known here, so after the first answer little is sent.
 
@@ -52,11 +52,18 @@ export class Latency {
 export class Cluster {
   /** The member that serves this page. */
   local = null;
+  /** Not `null` if ferroctl serves it instead; has the name of its `user`. */
+  relay = null;
   members = [];
+  findings = [];
+  alarms = [];
+  hasQuorum = false;
   /** The features that wait for the last etcd to leave. */
   waiting = [];
   /** Latencies by member, name of the series and number of the slot. */
   slots = new Map();
+  /** Requests per second and size of the database, by the number of the slot and by member. */
+  #activity = new Map();
   time = 0;
   slotSeconds = 20;
   bounds = [];
@@ -68,7 +75,11 @@ export class Cluster {
     this.local = answer.member;
     this.time = answer.time;
     this.slotSeconds = answer.slot_seconds;
-    this.bounds = answer.bounds_micros;
+    if (answer.bounds_micros.length) this.bounds = answer.bounds_micros;
+    this.relay = answer.relay;
+    this.findings = answer.findings;
+    this.alarms = answer.alarms;
+    this.hasQuorum = answer.has_quorum;
     this.waiting = answer.waiting;
     const name = (member) => member.name || member.id;
     this.members = answer.members.sort((a, b) => name(a).localeCompare(name(b)));
@@ -79,8 +90,9 @@ export class Cluster {
         if (!this.slots.has(series)) this.slots.set(series, new Map());
         for (const [at, ...data] of slots) this.slots.get(series).set(at, data);
       }
+      for (const [at, requests, bytes] of report?.activity ?? []) this.#activity.set(at, { ...this.#activity.get(at), [id]: { requests, bytes } });
     }
-    for (const slots of this.slots.values()) {
+    for (const slots of [this.#activity, ...this.slots.values()]) {
       for (const at of slots.keys()) if (at < oldest) slots.delete(at);
     }
   }
@@ -92,23 +104,29 @@ export class Cluster {
 
   /** The seconds that charts show: up to an hour, and less while the members have just started. */
   get span() {
-    const oldest = Math.min(...[...this.slots.values()].flatMap((slots) => [...slots.keys()]));
+    const oldest = Math.min(...[this.#activity, ...this.slots.values()].flatMap((slots) => [...slots.keys()]));
     return Math.min(HISTORY_SECONDS, Math.max(SPAN_SECONDS_MIN, this.time - oldest * this.slotSeconds));
   }
 
   get leader() {
+    if (!this.hasQuorum) return null;
     // The report of the highest term is the newest.
     const reports = this.members.map(({ report }) => report).filter((report) => report?.leader);
     return reports.sort((a, b) => b.term - a.term)[0]?.leader ?? null;
   }
 
-  /** The worst cause for which members refuse writes, as a sentence; `null` if none does. */
-  get outage() {
-    const refusing = this.members.filter(({ report }) => report?.outage).sort((a, b) => a.report.outage.rank - b.report.outage.rank);
-    if (!refusing.length) return null;
-    const { reason } = refusing[0].report.outage;
-    const names = refusing.filter(({ report }) => report.outage.reason === reason).map(({ id }) => this.name(id));
-    return `Writes are refused by ${names.join(', ')}: ${reason}.`;
+  /** The requests per second of all members together, and the largest database, as points of a chart. */
+  get activity() {
+    const point = ([at, byMember]) => {
+      const all = Object.values(byMember);
+      return { time: at * this.slotSeconds, requests: all.reduce((sum, { requests }) => sum + requests, 0), bytes: Math.max(...all.map(({ bytes }) => bytes)) };
+    };
+    return [...this.#activity].sort(([a], [b]) => a - b).map(point);
+  }
+
+  /** The longest of all latencies, in microseconds. */
+  get longest() {
+    return Math.max(0, ...[...this.slots.values()].flatMap((slots) => [...slots.values()].map(([max]) => max)));
   }
 
   get term() {
@@ -119,10 +137,10 @@ export class Cluster {
     return this.members.find((member) => member.id === id);
   }
 
-  /** An etcd sends no report, so its connection counts. */
+  /** An etcd sends no report, and others may be late, so the connection counts. */
   isReachable(id) {
     const member = this.member(id);
-    return Boolean(member?.report) || (member?.program === 'etcd' && member.is_connected);
+    return Boolean(member?.report || member?.is_connected);
   }
 
   name(id) {
@@ -173,8 +191,6 @@ export class Cluster {
 // The series. Only leaders measure how long entries take to a commit and to the other members, so these are taken from all.
 export const sync = (member) => ({ member, name: 'sync' });
 export const apply = (member) => ({ member, name: 'apply' });
-export const queued = (member) => ({ member, name: 'queued' });
-export const refused = (member) => ({ member, name: 'refused' });
 export const replicate = (member) => ({ name: `replicate ${member}` });
 /** A member that is alone commits by syncing its log. */
 export const commit = ({ members }) => (members.length === 1 ? sync(members[0].id) : { name: 'commit' });
@@ -182,9 +198,10 @@ export const commit = ({ members }) => (members.length === 1 ? sync(members[0].i
 /** Asks each second while the page is visible, and calls `changed` after each answer. */
 export async function follow(cluster, changed) {
   for (;;) {
-    if (!document.hidden) {
+    if (!document.hidden || !cluster.time) {
       try {
-        const response = await fetch(`dashboard/members?after=${cluster.known}`, { signal: AbortSignal.timeout(10_000) });
+        // ferroctl may have to wait for several members in turn.
+        const response = await fetch(`dashboard/members?after=${cluster.known}`, { signal: AbortSignal.timeout(cluster.local && !cluster.relay ? 10_000 : 30_000) });
         if (!response.ok) throw new Error(response.statusText);
         cluster.take(await response.json());
       } catch {

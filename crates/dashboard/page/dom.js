@@ -65,6 +65,11 @@ export class Live {
     return place;
   }
 
+  /** Resolves once the condition holds; never if the view is left before. */
+  until(condition) {
+    return new Promise((resolve) => this.#add(() => condition() && resolve()));
+  }
+
   #add(update) {
     update();
     this.#updates.push(update);

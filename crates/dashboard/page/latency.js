@@ -1,64 +1,84 @@
-// The first view: how long the leader needs to commit, and what takes the time.
+// The first view: the findings, the load, how long the leader needs to commit, and what takes the time.
 
-import { chart } from './chart.js';
+import { chart, linear, logarithmic } from './chart.js';
 import { apply, commit, replicate, sync } from './cluster.js';
 import { append, h } from './dom.js';
-import { duration, moment } from './units.js';
-import { verdict } from './verdict.js';
+import { badges, findingList } from './findings.js';
+import { count, duration, moment, size } from './units.js';
 
-export const title = 'Latency';
+export const title = 'Overview';
+
+const NOTHING = 'No measurements in the last hour.';
+const REDRAW_SECONDS = 5;
+
+const rate = (perSecond) => count(perSecond.toFixed(perSecond < 10 ? 1 : 0));
 
 export function show({ main, cluster, live }) {
   const name = (id) => cluster.name(id);
 
-  /** One measurement in numbers and as a chart, which is drawn again for each new slot. `where` tells charts apart for a screen reader. */
-  const measured = (live, label, series, { where = '', big = false, missing = () => 'No measurements in the last hour.' } = {}) => {
-    const number = (what) => () => duration(cluster.latency(series)[what] || null);
-    const numbers = ['p50', 'p99', 'max'].map((what) => h('div', {}, h('dt', { class: what }, what), h('dd', {}, live.text(number(what)))));
+  /** A heading, numbers by their names, and the chart of what `plot` returns. `where` tells charts apart for a screen reader. */
+  const measured = (live, label, numbers, plot, { where = '', missing = () => NOTHING } = {}) => {
+    const big = !where;
+    const number = ([what, text]) => h('div', {}, h('dt', { class: what }, what), h('dd', {}, live.text(text)));
     const draw = () => {
-      const points = cluster.points(series);
-      if (!points.length) return h('p', { class: 'chart hint' }, missing());
+      const plotted = plot();
+      if (!plotted.points.length) return h('p', { class: 'chart hint' }, missing());
       const { time: end, span, slotSeconds, leaderChanges: changes } = cluster;
-      return chart({ points, big, name: `${label}${where}`, end, span, slotSeconds, changes });
+      return chart({ ...plotted, big, name: `${label}${where}`, end, span, slotSeconds, changes });
     };
-    const version = () => [Math.floor(cluster.time / cluster.slotSeconds), cluster.leaderChanges.length];
-    return h('section', { class: 'measured' }, h(big ? 'h2' : 'h3', {}, label), h('dl', { class: 'numbers' }, numbers), live.part(version, draw));
+    const version = () => [Math.floor(cluster.time / REDRAW_SECONDS), cluster.leaderChanges.length];
+    const heading = h(big ? 'h2' : 'h3', {}, label);
+    return h('section', { class: big ? 'card measured' : 'measured' }, heading, h('dl', { class: 'numbers' }, Object.entries(numbers).map(number)), live.part(version, draw));
   };
-  const badge = (id) => () => cluster.leader === id && h('span', { class: 'badge leader' }, 'leader');
+  const latency = (live, label, series, options) => {
+    const all = ['p50', 'p99', 'max'];
+    const numbers = Object.fromEntries(all.map((what) => [what, () => duration(cluster.latency(series)[what] || null)]));
+    const describe = (point) => all.map((what) => `${what} ${duration(point[what])}`).join(', ');
+    // All charts have the same scale, so that they can be compared.
+    const plot = () => ({ points: cluster.points(series), fields: ['p99', 'p50'], describe, scale: logarithmic(cluster.longest) });
+    return measured(live, label, numbers, plot, options);
+  };
+  const activity = (live, label, field, text, base) => {
+    const values = () => cluster.activity.map((point) => point[field]);
+    const number = (choose) => () => (values().length ? text(choose(values())) : '–');
+    const numbers = { now: number((all) => all.at(-1)), max: number((all) => Math.max(...all)) };
+    const plot = () => ({ points: cluster.activity, fields: [field], describe: (point) => text(point[field]), scale: linear(Math.max(...values()), text, base) });
+    return measured(live, label, numbers, plot);
+  };
   const member = (live) => ({ id }) => {
     const where = `: ${name(id)}`;
-    const missing = () => (cluster.leader === id ? 'This is the leader.' : 'No measurements in the last hour.');
+    const missing = () => {
+      const { program, report } = cluster.member(id);
+      if (program === 'etcd') return 'etcd keeps no history.';
+      return report ? NOTHING : 'The member does not answer.';
+    };
     return h(
       'section',
       { class: 'card' },
-      h('h2', {}, name(id), ' ', live.part(() => cluster.leader, badge(id), 'span')),
-      measured(live, 'Sync the log', sync(id), { where }),
-      cluster.members.length > 1 && measured(live, 'Reach it from the leader', replicate(id), { where, missing }),
-      measured(live, 'Apply entries', apply(id), { where }),
+      h('h2', {}, name(id), ' ', badges(cluster, live, id)),
+      latency(live, 'Sync the log', sync(id), { where, missing }),
+      latency(live, 'Apply entries', apply(id), { where, missing }),
+      cluster.members.length > 1 && latency(live, 'Reach it from the leader', replicate(id), { where, missing: () => (cluster.leader === id ? 'This is the leader.' : NOTHING) }),
     );
-  };
-  const judge = () => {
-    const { level, text, advice } = verdict(cluster);
-    return h('div', { class: `verdict ${level}` }, h('p', {}, text), advice && h('p', {}, advice));
   };
   const changes = () => {
     const list = cluster.leaderChanges.toReversed();
     const change = ({ time, leader, term }) => h('li', {}, `${moment(time)}: ${name(leader)}, term ${term}`);
-    return list.length ? h('ul', { class: 'plain' }, list.map(change)) : h('p', {}, 'None since the members have started.');
+    return list.length ? h('ul', { class: 'plain' }, list.map(change)) : h('p', {}, 'None are known.');
   };
 
-  // Before the first answer there is nothing to say.
   const content = (live) =>
-    cluster.time > 0 && [
-      live.part(() => verdict(cluster), judge),
-      h('div', { class: 'card' }, measured(live, 'Commit a proposal', commit(cluster), { big: true })),
+    cluster.members.length > 0 && [
       h(
-        'p',
-        { class: 'hint' },
-        'Charts show up to an hour on a logarithmic scale. A dashed line is a change of the leader.',
+        'div',
+        { class: 'cards totals' },
+        latency(live, 'Commit a proposal', commit(cluster)),
+        activity(live, 'Requests per second', 'requests', rate),
+        activity(live, 'Database in use', 'bytes', size, 2),
       ),
-      h('div', { class: 'members' }, cluster.members.map(member(live))),
+      h('div', { class: 'cards members' }, cluster.members.map(member(live))),
+      h('p', { class: 'hint' }, 'Charts show up to an hour, and latencies on a logarithmic scale. A dashed line is a change of the leader.'),
       h('section', { class: 'card' }, h('h2', {}, 'Changes of the leader'), live.part(() => cluster.leaderChanges, changes)),
     ];
-  append(main, live.part(() => [cluster.time > 0, cluster.members.map(({ id }) => name(id))], content));
+  append(main, findingList(cluster, live), live.part(() => cluster.members.map(({ id }) => [id, name(id)]), content));
 }

@@ -34,7 +34,7 @@ function caller(row) {
   return [row.caller, showKey(fromBase64(row.prefix)), ...work, mean(row.microseconds), mean(row.queued_microseconds), count(row.refused)];
 }
 
-export async function show({ main, argument, may, signal, again }) {
+export async function show({ main, cluster, argument, may, signal, again }) {
   if (!may.isRoot) {
     append(main, h('p', {}, 'Only users with the role root see the usage.'));
     return;
@@ -54,7 +54,7 @@ export async function show({ main, argument, may, signal, again }) {
     table('Largest prefixes', ['Prefix', 'Keys', 'Live', 'History', 'Limit'], children.map((row) => child(row, quotas))),
     limited.length > 0 && h('h2', {}, 'Quotas'),
     limited.length > 0 && table('Quotas', ['Fullest of each quota', 'Used', 'Limit', 'Share'], limited.map(quota)),
-    h('h2', {}, 'Callers of this member since its start'),
+    h('h2', {}, `Callers of ${cluster.relay ? 'the first endpoint that serves' : 'this member'} since its start`),
     table('Callers', ['Caller', 'Prefix', 'Requests', 'Writes', 'Received', 'Sent', 'Mean time', 'Mean time queued', 'Refused'], callers.slice(0, CALLERS).map(caller)),
   );
 }

@@ -5,7 +5,7 @@ import { fromBase64, fromText, lineBreakOf, showKey, toBase64, toText } from './
 import { append, ask, button, field, h } from './dom.js';
 import { difference, hunks } from './difference.js';
 import { counted, size } from './units.js';
-import { forms } from './values.js';
+import { forms, isKubernetes } from './values.js';
 
 /** Earlier values that are loaded at a time. */
 const EARLIER = 10;
@@ -62,6 +62,7 @@ class ValueView {
   changed(kv) {
     if (kv?.mod_revision === this.kv?.mod_revision) return;
     const note = kv ? `Changed just now, at revision ${kv.mod_revision}.` : 'Deleted just now.';
+    this.kv = kv;
     if (this.editor) this.editor.textContent = note;
     else this.show(kv, note);
   }
@@ -86,6 +87,8 @@ class ValueView {
     choose(found.find(({ name }) => name === this.form) ?? found[0]);
     const lease = kv.lease && kv.lease !== '0' ? `, lease ${BigInt(kv.lease).toString(16)}` : '';
     const facts = `${size(value.length)}, version ${kv.version}, revision ${kv.mod_revision}, created at ${kv.create_revision}${lease}`;
+    const isObject = isKubernetes(this.key, value);
+    const writable = this.writable && !isObject;
     const earlier = h('div', { class: 'history' });
     return [
       h('p', { class: 'hint' }, facts),
@@ -94,12 +97,13 @@ class ValueView {
       h(
         'div',
         { class: 'actions' },
-        this.writable && isEditable(value) && button('Edit', () => this.edit()),
+        writable && isEditable(value) && button('Edit', () => this.edit()),
         button('History', (event) => {
           event.target.remove();
           this.attempt(() => this.#history(earlier, kv));
         }),
-        this.writable && button('Delete', () => this.#delete(), { class: 'danger' }),
+        writable && button('Delete', () => this.#delete(kv), { class: 'danger' }),
+        isObject && h('span', { class: 'hint' }, 'Read-only: change Kubernetes objects with kubectl.'),
       ),
       earlier,
     ];
@@ -122,6 +126,7 @@ class ValueView {
       const value = toBase64(fromText(edited()));
       const put = { key: toBase64(this.key), value, ...(base && { ignore_lease: true }) };
       await this.attempt(async () => {
+        const known = this.kv;
         const answer = await writeIfUnchanged(this.key, Number(base?.mod_revision ?? 0), { request_put: put });
         if (answer.written) {
           const { kvs = [] } = await call('kv/range', { key: put.key });
@@ -129,7 +134,8 @@ class ValueView {
         }
         // The next attempt replaces what is shown now.
         base = answer.current;
-        this.kv = base;
+        // Meanwhile, the watch may have brought something newer.
+        if (this.kv === known) this.kv = base;
         note.textContent = '';
         conflict.replaceChildren(
           h(
@@ -157,11 +163,12 @@ class ValueView {
     area.focus();
   }
 
-  async #delete() {
+  /** Deletes the key only if it still is what the user has `seen`. It may change behind the dialog. */
+  async #delete(seen) {
     const question = { title: `Delete ${showKey(this.key)}?`, text: 'Its earlier values stay readable until the next compaction.', action: 'Delete', danger: true };
     if (!(await ask(question))) return;
     await this.attempt(async () => {
-      const answer = await writeIfUnchanged(this.key, Number(this.kv.mod_revision), { request_delete_range: { key: toBase64(this.key) } });
+      const answer = await writeIfUnchanged(this.key, Number(seen.mod_revision), { request_delete_range: { key: toBase64(this.key) } });
       if (answer.written) this.show(null, 'Deleted.');
       else this.show(answer.current, 'Not deleted: somebody else changed this key just now.');
     });

@@ -18,6 +18,10 @@ export function forms(value) {
   return found;
 }
 
+/** Whether an apiserver has written this: as protobuf, encrypted, or as the JSON of a custom resource. */
+export const isKubernetes = (key, value) =>
+  value.startsWith('k8s\0') || value.startsWith('k8s:enc:') || (key.startsWith('/registry/') && /^\{"(apiVersion|kind)":/.test(value) && value.includes('"metadata":'));
+
 /** Numbers that JavaScript may change: those with more than 15 digits or a large exponent. */
 const INEXACT = /(\d\.?){16}|e[+-]?\d{3}/i;
 

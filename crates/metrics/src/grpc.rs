@@ -137,6 +137,14 @@ impl GrpcMetrics {
         grpc
     }
 
+    /// The number of calls that have begun, of all methods.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn started_total(&self) -> u64 {
+        let used = self.methods.iter().filter_map(OnceLock::get);
+        used.map(|method| method.started.get()).sum()
+    }
+
     /// The handles of a method.
     pub fn method(&self, rpc: Rpc) -> &Arc<MethodMetrics> {
         self.methods[rpc as usize].get_or_init(|| Arc::new(MethodMetrics::new(&self.families, rpc)))

@@ -1,5 +1,6 @@
 //! What needs an operator: why a member refuses writes, and which etcd members differ from it.
 
+use prometheus::core::Collector as _;
 use prometheus::{IntGauge, IntGaugeVec};
 
 use crate::registrar::Registrar;
@@ -125,6 +126,15 @@ impl OutageMetrics {
         for member in members {
             self.differing_etcds.with_label_values(&[member]).set(1);
         }
+    }
+
+    /// The ids that are shown as differing.
+    #[must_use]
+    pub fn differing_etcds(&self) -> Vec<String> {
+        let families = self.differing_etcds.collect();
+        let series = families.iter().flat_map(|family| family.get_metric());
+        let labels = series.flat_map(|series| series.get_label());
+        labels.map(|label| label.value().to_owned()).collect()
     }
 
     /// Shows this outage, or none.

@@ -1,97 +1,173 @@
-//! What a member reports about itself.
+//! Makes the report of this member.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
 
-use ferrod_config::version;
-use ferrod_metrics::LatencySlot;
-use ferrod_node::MemberId;
-use serde::Serialize;
-use serde_json::Value;
-
-use super::backup::BackupReport;
-use super::quotas::QuotaReport;
+use ferrod_config::{Config, version};
+use ferrod_dashboard::internal::{AutopilotReport, Report};
 use ferrod_engine::Engine;
+use ferrod_metrics::internal::Outage;
+use ferrod_metrics::{LatencySlot, SLOT_SECONDS};
+use ferrod_node::MemberId;
+use ferrod_proto::peer::{PeerResponse, ReportRequest, ReportResponse, peer_response};
+use ferrod_store::ClusterLevel;
+use ferrod_tls::ServerTls;
+use parking_lot::Mutex;
 
-/// What a member reports about itself. Members of different versions show each other, so the page
-/// must accept missing fields.
-#[derive(Serialize)]
-pub(super) struct MemberReport {
-    name: String,
-    version: &'static str,
-    /// The leader that this member knows.
-    leader: Option<String>,
-    /// Why writes through this member fail.
-    outage: Option<OutageReport>,
-    term: u64,
-    committed: u64,
-    applied: u64,
-    db_bytes: u64,
-    db_used_bytes: u64,
-    quota_bytes: i64,
-    quotas: QuotaReport,
-    /// Seconds since 1970, or 0.
-    certificate_expires: i64,
-    /// Seconds since 1970, or 0.
-    last_backup: i64,
-    continuous_backup: Option<BackupReport>,
-    /// Time, id and term of each leader.
-    leader_changes: Vec<(u64, String, u64)>,
-    /// By the name of the series. Each slot consists of its number, the longest duration, and pairs
-    /// of a bucket and its count.
-    latencies: BTreeMap<String, Vec<Vec<u64>>>,
+use super::activity::{Activity, Reading};
+use super::set_aside::Places;
+use super::{backup, quotas};
+
+const _: () = assert!(SLOT_SECONDS == ferrod_dashboard::internal::SLOT_SECONDS);
+
+/// Interval of looking whether the operator has deleted what was set aside.
+const SET_ASIDE_INTERVAL: Duration = Duration::from_secs(1);
+/// The same while there is nothing. Data are usually set aside before a start.
+const NOTHING_ASIDE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Knows what a report needs beyond the engine.
+pub(crate) struct Reporter {
+    started_at: i64,
+    flags: BTreeMap<String, String>,
+    has_members_file: bool,
+    backup_interval: Option<Duration>,
+    tls: Vec<Arc<ServerTls>>,
+    places: Places,
+    set_aside: Mutex<Vec<String>>,
+    activity: Mutex<Activity>,
 }
 
-#[derive(Serialize)]
-struct OutageReport {
-    /// The lowest is the worst.
-    rank: u8,
-    reason: &'static str,
-}
+impl Reporter {
+    pub(crate) fn new(config: &Config, engine: &Engine, tls: Vec<Arc<ServerTls>>) -> Reporter {
+        Reporter {
+            started_at: engine.unix_seconds(),
+            flags: config.shared_flags(),
+            has_members_file: config.members_file.is_some(),
+            backup_interval: config.backups.as_ref().map(|backups| backups.interval),
+            tls,
+            places: Places::of(config),
+            set_aside: Mutex::default(),
+            activity: Mutex::default(),
+        }
+    }
 
-impl MemberReport {
-    /// The report of this member, with the latencies of the slots after this one.
-    pub(super) fn of(engine: &Engine, after: u64) -> MemberReport {
+    /// Begins each slot, and keeps the metric of the certificates. Never returns.
+    pub(crate) async fn keep_time(self: Arc<Self>, engine: Arc<Engine>) {
+        loop {
+            let now = engine.unix_seconds().cast_unsigned();
+            engine.metrics.latency.set_time(now);
+            self.activity.lock().begin_slot(Reading::of(&engine));
+            let metric = &engine.metrics.server.tls_certificate_expiry;
+            metric.set(self.certificate_expires());
+            tokio::time::sleep(Duration::from_secs(SLOT_SECONDS - now % SLOT_SECONDS)).await;
+        }
+    }
+
+    /// Lists what was set aside, so that no report waits for the disk of the data. Never returns.
+    pub(crate) async fn follow_set_aside(self: Arc<Self>) {
+        loop {
+            let places = self.places.clone();
+            let found = tokio::task::spawn_blocking(move || places.list())
+                .await
+                .unwrap_or_default();
+            let pause = if found.is_empty() {
+                NOTHING_ASIDE_INTERVAL
+            } else {
+                SET_ASIDE_INTERVAL
+            };
+            *self.set_aside.lock() = found;
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Answers another member that collects reports.
+    pub(crate) fn answer(&self, engine: &Engine, request: ReportRequest) -> PeerResponse {
+        let json = serde_json::to_vec(&self.report(engine, request.after));
+        let json = json.expect("all names are strings").into();
+        PeerResponse {
+            content: Some(peer_response::Content::Report(ReportResponse { json })),
+        }
+    }
+
+    /// The report, with the slots after this one.
+    pub(super) fn report(&self, engine: &Engine, after: u64) -> Report {
         let state = engine.node.status();
         let cluster = engine.cluster.load();
         let own = cluster.members.present.get(&engine.member.0);
         let metrics = &engine.metrics;
         let changes = metrics.latency.leaders().into_iter();
         let slots = metrics.latency.slots_after(after).into_iter();
-        let sizes = engine.backend_sizes().ok();
-        MemberReport {
+        let (sizes, reading) = (engine.backend_sizes().ok(), Reading::of(engine));
+        Report {
             name: own.map_or_else(String::new, |own| own.name.clone()),
-            version: version::ETCD_VERSION,
+            version: version::ETCD_VERSION.to_owned(),
+            release: Some(format!(
+                "{} ({})",
+                version::FERROD_VERSION,
+                version::git_sha()
+            )),
+            started_at: self.started_at,
             leader: state.soft.leader.known().map(|leader| leader.to_string()),
-            outage: metrics.outage.shown().map(|outage| OutageReport {
-                rank: outage as u8,
-                reason: outage.reason(),
-            }),
+            trouble: metrics.outage.shown().and_then(trouble),
+            is_disk_full: Some(engine.is_disk_full()),
             term: state.soft.term.0,
             committed: state.committed.0,
             applied: state.applied.0,
+            level: engine.cluster.level().0,
+            supported_level: ClusterLevel::SUPPORTED.0,
             // A database that cannot be read stops the member, so there is nothing to report here.
             db_bytes: sizes.map_or(0, |sizes| sizes.allocated_bytes),
             db_used_bytes: sizes.map_or(0, |sizes| sizes.used_bytes),
             quota_bytes: engine.limits.quota_shown,
-            quotas: QuotaReport::of(engine),
-            certificate_expires: metrics.server.tls_certificate_expiry.get(),
+            quotas: Some(quotas::report(engine)),
+            flags: self.flags.clone(),
+            autopilot: self.has_members_file.then(|| autopilot(engine)),
+            set_aside: self.set_aside.lock().clone(),
+            differing_etcds: metrics.outage.differing_etcds(),
+            certificate_expires: self.certificate_expires(),
+            is_certificate_outdated: self.tls.iter().any(|tls| tls.is_outdated()),
             last_backup: metrics.backup.last_success_timestamp_seconds.get(),
-            continuous_backup: BackupReport::of(&metrics.archive),
+            backup_interval_seconds: self.backup_interval.map(|interval| interval.as_secs()),
+            backup_failures: metrics.backup.failures_total.get(),
+            continuous_backup: backup::report(&metrics.archive),
             leader_changes: changes
-                .map(|change| {
-                    let leader = MemberId(change.leader).to_string();
-                    (change.time, leader, change.term)
-                })
+                .map(|it| (it.time, MemberId(it.leader).to_string(), it.term))
                 .collect(),
             latencies: slots
                 .map(|(name, slots)| (name, slots.iter().map(numbers).collect()))
                 .collect(),
+            activity: self.activity.lock().slots_after(after, reading),
+            ..Report::default()
         }
     }
 
-    pub(super) fn to_json(&self) -> Value {
-        serde_json::json!(self)
+    fn certificate_expires(&self) -> i64 {
+        self.tls
+            .iter()
+            .map(|tls| tls.not_after())
+            .min()
+            .unwrap_or(0)
     }
+}
+
+fn autopilot(engine: &Engine) -> AutopilotReport {
+    let state = &engine.metrics.autopilot;
+    AutopilotReport {
+        blocked: state
+            .blocked()
+            .map(|(reason, advice)| (reason.to_owned(), advice)),
+        file_error: state.file_error(),
+    }
+}
+
+/// The text of an outage that the report does not tell in another way.
+fn trouble(outage: Outage) -> Option<String> {
+    let is_told = matches!(
+        outage,
+        Outage::Corrupt | Outage::NoSpace | Outage::DiskFull | Outage::NoLeader
+    );
+    (!is_told).then(|| outage.reason().to_owned())
 }
 
 fn numbers(slot: &LatencySlot) -> Vec<u64> {

@@ -7,7 +7,7 @@ use ferrod_config::Config;
 use ferrod_keys::v2::V2Statistics;
 
 use super::basic_auth::BasicTokens;
-use crate::dashboard::MemberReports;
+use crate::dashboard::{MemberReports, Reporter};
 use crate::http_history::HttpHistory;
 
 /// The state of the HTTP interfaces.
@@ -19,16 +19,16 @@ pub(crate) struct HttpState {
     /// Makes room for the writes of `/v2` and `/kv`.
     pub(crate) history: Arc<HttpHistory>,
     /// Collects what the dashboard shows about other members.
-    pub(super) reports: MemberReports,
+    pub(crate) reports: MemberReports,
 }
 
 impl HttpState {
-    pub(crate) fn new(config: &Config, started: SystemTime) -> HttpState {
+    pub(crate) fn new(config: &Config, started: SystemTime, reporter: Arc<Reporter>) -> HttpState {
         HttpState {
             v2: config.web.v2.then(|| V2Statistics::new(started)),
             basic_tokens: BasicTokens::default(),
             history: Arc::default(),
-            reports: MemberReports::default(),
+            reports: MemberReports::new(reporter),
         }
     }
 }

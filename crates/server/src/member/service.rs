@@ -23,7 +23,7 @@ use super::recovery::{self, first_start, unclean_shutdowns};
 use super::upkeep;
 use super::versions::VersionMonitor;
 use super::{Ended, announce, election};
-use crate::dashboard;
+use crate::dashboard::Reporter;
 use crate::error::Error;
 use crate::http_api::HttpState;
 use crate::serve::Runtimes;
@@ -72,12 +72,17 @@ impl<'m> RunningMember<'m> {
         let (stop, stopping) = watch::channel(false);
         let runtimes = start_runtimes(&opened, &stopping)?;
         let checker = comparison::resume(&opened, &config.member_dir())?;
-        let http = Arc::new(HttpState::new(config, opened.engine.clock.wall()));
+        let reporter = Arc::new(Reporter::new(
+            config,
+            &opened.engine,
+            listeners.server_tls(),
+        ));
+        let http = Arc::new(HttpState::new(config, opened.engine.clock.wall(), reporter));
         let mut upkeep = upkeep::start(
             &opened.engine,
             &opened.services,
             &checker,
-            &http.history,
+            &http,
             config,
             inboxes,
         );
@@ -95,7 +100,6 @@ impl<'m> RunningMember<'m> {
             members_count,
         );
         upkeep.spawn(hasten.boxed());
-        upkeep.spawn(dashboard::keep_time(opened.engine.clone(), listeners.server_tls()).boxed());
         let mut client_listeners = ClientListeners::new(
             config,
             listeners,

@@ -19,8 +19,7 @@ use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use crate::dashboard;
-use crate::http_history::HttpHistory;
+use crate::http_api::HttpState;
 use ferrod_engine::corruption_check::CorruptionChecker;
 use ferrod_engine::{Engine, ForwardedRenewal, database, forward_renewals};
 use ferrod_grpc::internal::{CallCredentials, CallServices};
@@ -50,11 +49,14 @@ pub(super) fn start(
     engine: &Arc<Engine>,
     services: &Arc<CallServices>,
     checker: &Arc<CorruptionChecker>,
-    history: &Arc<HttpHistory>,
+    http: &Arc<HttpState>,
     config: &Config,
     inboxes: Inboxes,
 ) -> JoinSet<()> {
+    let (history, reporter) = (&http.history, &http.reports.own);
     let mut tasks = JoinSet::new();
+    tasks.spawn(reporter.clone().keep_time(engine.clone()).boxed());
+    tasks.spawn(reporter.clone().follow_set_aside().boxed());
     tasks.spawn(end_waits(engine.clone()).boxed());
     tasks.spawn(services.clone().run_upkeep(engine.clone()).boxed());
     tasks.spawn(leases::expire(engine.clone()).boxed());
@@ -66,7 +68,7 @@ pub(super) fn start(
         answer_requests(
             engine.clone(),
             checker.clone(),
-            history.clone(),
+            http.clone(),
             inboxes.requests,
         )
         .boxed(),
@@ -164,20 +166,20 @@ async fn end_waits(engine: Arc<Engine>) {
 async fn answer_requests(
     engine: Arc<Engine>,
     checker: Arc<CorruptionChecker>,
-    history: Arc<HttpHistory>,
+    http: Arc<HttpState>,
     mut requests: mpsc::Receiver<ReceivedRequest>,
 ) {
     let mut answering = JoinSet::new();
     while let Some(request) = requests.recv().await {
         while answering.try_join_next().is_some() {}
-        answering.spawn(answer(engine.clone(), checker.clone(), history.clone(), request).boxed());
+        answering.spawn(answer(engine.clone(), checker.clone(), http.clone(), request).boxed());
     }
 }
 
 async fn answer(
     engine: Arc<Engine>,
     checker: Arc<CorruptionChecker>,
-    history: Arc<HttpHistory>,
+    http: Arc<HttpState>,
     request: ReceivedRequest,
 ) {
     let timeout = Some(engine.limits.request_timeout);
@@ -193,7 +195,7 @@ async fn answer(
                     engine.answer_times_to_live(request).await
                 }
                 peer_request::Content::HttpNames(_) => {
-                    Ok(http_compaction::answer_names_request(&history))
+                    Ok(http_compaction::answer_names_request(&http.history))
                 }
                 peer_request::Content::Promote(request) => engine.answer_promotion(request).await,
                 peer_request::Content::Recover(request) => {
@@ -208,7 +210,7 @@ async fn answer(
                 }
                 peer_request::Content::Compare(_) => checker.answer_compare_request(),
                 peer_request::Content::Report(request) => {
-                    dashboard::answer_report_request(&engine, request)
+                    Ok(http.reports.own.answer(&engine, request))
                 }
             };
             let _gone = reply.send(response);
