@@ -61,6 +61,9 @@ pub(crate) enum Command {
     /// Generates a shell completion script
     #[command(override_usage = "completion <bash|zsh|fish|powershell>")]
     Completion(Plain),
+    /// Serves the dashboard to a browser on this machine, with the credentials of this command
+    #[command(override_usage = "dashboard [options]")]
+    Dashboard(Dashboard),
     /// Inspects the files of a stopped member
     Debug(DebugGroup),
     /// Defragments the database of the member at each endpoint
@@ -68,6 +71,8 @@ pub(crate) enum Command {
     /// Deletes a key or a range of keys
     #[command(override_usage = "del [options] <key> [range_end]")]
     Del(Del),
+    /// Examines all members, and says what is wrong and what to do; exits with 1 on a problem
+    Doctor(Plain),
     /// Manages a downgrade of the cluster version
     Downgrade(DowngradeGroup),
     /// Campaigns in a named election, or observes its leader
@@ -239,6 +244,15 @@ pub(crate) struct TxnOptions {
     /// Prompt for the comparisons, the success requests and the failure requests
     #[arg(long, short)]
     pub(crate) interactive: bool,
+    #[arg(hide = true)]
+    pub(crate) words: Vec<OsString>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Dashboard {
+    /// Port on 127.0.0.1; 0 chooses a free one
+    #[arg(long, value_name = "int", default_value = "0", value_parser = int64)]
+    pub(crate) port: i64,
     #[arg(hide = true)]
     pub(crate) words: Vec<OsString>,
 }

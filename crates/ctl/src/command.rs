@@ -9,8 +9,10 @@ mod child;
 mod cluster;
 mod compaction;
 mod completion;
+mod dashboard;
 mod defrag;
 mod del;
+mod doctor;
 mod downgrade;
 mod elect;
 mod endpoint;
@@ -68,11 +70,13 @@ pub(crate) async fn run(command: Command, session: &mut Session<'_, '_>) -> Resu
         Command::Cluster(group) => cluster::run(group.command, session).await,
         Command::Compaction(args) => compaction::run(args, session).await,
         Command::Completion(args) => completion::run(args, session),
+        Command::Dashboard(args) => dashboard::run(args, session).await,
         Command::Debug(debug) => match debug.command {
             DebugCommand::WalDump(args) => offline::wal_dump(args, session),
         },
         Command::Defrag(args) => defrag::run(args, session).await,
         Command::Del(args) => del::run(args, session).await,
+        Command::Doctor(args) => doctor::run(args, session).await,
         Command::Downgrade(downgrade) => downgrade::run(downgrade.command, session).await,
         Command::Elect(args) => elect::run(args, session).await,
         Command::Endpoint(endpoint) => match endpoint.command {

@@ -40,6 +40,7 @@ mod interrupt;
 mod log_line;
 mod sample;
 mod session;
+mod survey;
 mod temporary;
 mod terminal;
 

@@ -21,6 +21,7 @@ mod directory;
 mod downgrade;
 mod endpoint;
 mod fields;
+mod findings;
 mod format;
 #[cfg(feature = "offline")]
 mod full_backup;
@@ -44,8 +45,9 @@ pub(crate) use cluster::{ClusterOutcome, ClusterReport};
 pub(crate) use directory::{Listed, size};
 pub(crate) use downgrade::DowngradeStep;
 pub(crate) use endpoint::{EndpointHash, EndpointHealth, EndpointStatus};
+pub(crate) use findings::{Diagnosis, headline};
 pub(crate) use format::{Format, Printable, Style, print};
 pub(crate) use lease::{Revoked, TimeToLive};
 pub(crate) use member_change::{Added, LeaderMoved, MemberDone};
 pub(crate) use snapshot::SnapshotStatus;
-pub(crate) use usage::{CallerRows, PrefixRows, quota_warnings};
+pub(crate) use usage::{CallerRows, PrefixRows};

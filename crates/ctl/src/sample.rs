@@ -17,8 +17,6 @@ pub(crate) struct MemberRates {
     pub(crate) endpoint: String,
     /// Why there are no numbers.
     pub(crate) error: Option<String>,
-    /// Why writes through it fail.
-    pub(crate) outage: Option<String>,
     pub(crate) role: &'static str,
     pub(crate) version: String,
     /// Calls, ranges and changed keys per second.
@@ -63,8 +61,11 @@ impl Sample {
     }
 
     /// The sum of all series with this name.
-    fn sum(&self, name: &str) -> f64 {
-        self.all(name).iter().map(|(_, value)| value).sum()
+    pub(crate) fn sum(&self, name: &str) -> f64 {
+        // An empty `sum` would be printed as -0.
+        self.all(name)
+            .iter()
+            .fold(0.0, |sum, (_, value)| sum + value)
     }
 
     /// Why writes fail. A member that has no log yet only tells that it recovers.
@@ -75,6 +76,11 @@ impl Sample {
         let is_recovering = self.sum("ferrod_server_recovering") > 0.0;
         let reason = reason.or(is_recovering.then_some("it recovers from its peers"));
         reason.map(str::to_owned)
+    }
+
+    /// The upper bound of the bucket with the 99th percentile of a histogram.
+    pub(crate) fn p99_since_start(&self, name: &str) -> Option<f64> {
+        quantile(0.99, &[], &self.buckets(name))
     }
 
     /// The counts of a histogram by their upper bounds, of all series together.
@@ -130,7 +136,6 @@ impl MemberRates {
         MemberRates {
             endpoint,
             error: None,
-            outage: now.outage(),
             role: match () {
                 () if is("etcd_server_is_leader") => "leader",
                 () if !is("etcd_server_has_leader") => "no leader",

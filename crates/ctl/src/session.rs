@@ -9,6 +9,7 @@ mod tls;
 use std::time::Duration;
 
 use clap::Command;
+use ferrod_client::internal::{PageError, fetch_page};
 use ferrod_client::{Client, Config, Credentials};
 use ferrod_gotext::GoDuration;
 
@@ -307,12 +308,24 @@ impl Settings {
         endpoint: &str,
         path: &str,
     ) -> Result<String, ferrod_client::Error> {
-        let config = Config {
-            endpoints: vec![endpoint.to_owned()],
-            call_timeout: Some(self.timeout),
-            ..self.config.clone()
-        };
-        ferrod_client::read_page(&config, path).await
+        ferrod_client::read_page(&self.config_for(endpoint), path).await
+    }
+
+    /// The same for a response of any status.
+    pub(crate) async fn fetch_page(
+        &self,
+        endpoint: &str,
+        path: &str,
+    ) -> Result<(http::StatusCode, String), PageError> {
+        fetch_page(&self.config_for(endpoint), path).await
+    }
+
+    /// The name with which clients log in.
+    pub(crate) fn user(&self) -> Option<&str> {
+        match &self.config.credentials {
+            Some(Credentials::Password { name, .. }) => Some(name),
+            _ => None,
+        }
     }
 
     /// Posts to an HTTP page of the member at an endpoint.
@@ -339,14 +352,15 @@ impl Settings {
 
     /// Creates a client for one endpoint, and returns the client's own error.
     pub(crate) async fn connect_to(&self, endpoint: &str) -> Result<Client, ferrod_client::Error> {
-        let endpoints = vec![endpoint.to_owned()];
-        let call_timeout = Some(self.timeout);
-        Client::connect(Config {
-            endpoints,
-            call_timeout,
+        Client::connect(self.config_for(endpoint)).await
+    }
+
+    fn config_for(&self, endpoint: &str) -> Config {
+        Config {
+            endpoints: vec![endpoint.to_owned()],
+            call_timeout: Some(self.timeout),
             ..self.config.clone()
-        })
-        .await
+        }
     }
 }
 

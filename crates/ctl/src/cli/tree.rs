@@ -28,7 +28,9 @@ pub(crate) const GROUPS: [(&str, &[&str]); 6] = [
             "alarm",
             "backup",
             "cluster",
+            "dashboard",
             "defrag",
+            "doctor",
             "downgrade",
             "endpoint",
             "member",
@@ -117,7 +119,18 @@ pub(crate) fn tree(program: &'static str) -> clap::Command {
 fn has_command(program: &str, name: &str) -> bool {
     match program {
         ETCDCTL => ![
-            "backup", "cluster", "debug", "hashkv", "ls", "migrate", "top", "tree", "undo", "usage",
+            "backup",
+            "cluster",
+            "dashboard",
+            "debug",
+            "doctor",
+            "hashkv",
+            "ls",
+            "migrate",
+            "top",
+            "tree",
+            "undo",
+            "usage",
         ]
         .contains(&name),
         ETCDUTL => [

@@ -1,4 +1,4 @@
-//! `top`: members, rates and latencies in a terminal, refreshed every second.
+//! `top`: findings, members, rates and latencies in a terminal, refreshed every second.
 //!
 //! The numbers of members come from `/metrics`, so it works with etcd, too. ferrod also reports its
 //! callers. With other servers, the directories that are written most come from a watch.
@@ -12,10 +12,11 @@ use std::io::IsTerminal;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrod_dashboard::internal::{Finding, findings};
 use ratatui::buffer::Buffer;
 use ratatui::crossterm::event::{self, Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use ratatui::layout::Rect;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
@@ -26,10 +27,13 @@ use crate::interrupt::Interrupt;
 use crate::print::Format;
 use crate::sample::{MemberRates, Sample};
 use crate::session::{Session, Settings};
+use crate::survey::Surveyor;
 use callers::{CallerRates, Reports};
 use writes::{Hottest, Writes};
 
 const PERIOD: Duration = Duration::from_secs(1);
+/// Pause between two examinations of the cluster.
+const SURVEY_PAUSE: Duration = Duration::from_secs(3);
 /// A member that needs longer is shown without numbers.
 const TIMEOUT: Duration = Duration::from_millis(900);
 
@@ -47,7 +51,19 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
             "Warning: top only draws tables; for other formats, see usage --callers and endpoint status\n",
         )?;
     }
-    let endpoints = endpoints(&settings, args.cluster || settings.cluster).await?;
+    let surveyor = Surveyor::live(Settings::clone(&settings));
+    let cluster = surveyor.survey().await.overview;
+    // The list of members and a login would both time out.
+    let lacks_quorum = !cluster.members.is_empty() && !cluster.has_quorum();
+    let urls: Vec<_> = cluster
+        .members
+        .iter()
+        .flat_map(|member| member.client_urls.clone())
+        .collect();
+    let endpoints = match args.cluster || settings.cluster {
+        true if !urls.is_empty() => urls,
+        all => endpoints(&settings, all && !lacks_quorum).await?,
+    };
     let mut members = Members {
         last: endpoints.iter().map(|_| None).collect(),
         endpoints,
@@ -59,7 +75,10 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
     };
     let mut writes = match args.no_keys || reports.is_some() {
         true => Writes::none(),
-        false => Writes::watch(&settings.client(None).await?),
+        false => match settings.client(None).await {
+            Err(_) if lacks_quorum => Writes::none(),
+            client => Writes::watch(&client?),
+        },
     };
     // Rates are differences, so the first sample shows nothing.
     members.measure().await;
@@ -70,9 +89,11 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
         };
         let mut buffer = Buffer::empty(REPORT);
         let (hottest, callers) = activity(&mut reports, &mut writes).await;
-        view::draw(&rates, &hottest, &callers, REPORT, &mut buffer);
+        let area = view::draw_findings(&findings(&cluster), REPORT, &mut buffer);
+        view::draw(&rates, &hottest, &callers, area, &mut buffer);
         return Ok(session.terminal.say(view::text(&buffer))?);
     }
+    let found = follow_findings(surveyor, findings(&cluster));
     let mut interrupt = Interrupt::new()?;
     let mut quit = quit_key();
     let mut screen = ratatui::init();
@@ -84,7 +105,8 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
                 let rates = members.measure().await;
                 let (hottest, callers) = activity(&mut reports, &mut writes).await;
                 let drawn = screen.draw(|frame| {
-                    view::draw(&rates, &hottest, &callers, frame.area(), frame.buffer_mut());
+                    let area = view::draw_findings(&found.borrow(), frame.area(), frame.buffer_mut());
+                    view::draw(&rates, &hottest, &callers, area, frame.buffer_mut());
                     view::draw_keys(frame.area(), frame.buffer_mut());
                 });
                 if let Err(error) = drawn {
@@ -98,6 +120,18 @@ pub(super) async fn run(args: Top, session: &mut Session<'_, '_>) -> Result<(), 
     };
     ratatui::restore();
     ended
+}
+
+/// Keeps the findings current in the background, because a survey may wait for a member.
+fn follow_findings(surveyor: Surveyor, first: Vec<Finding>) -> watch::Receiver<Vec<Finding>> {
+    let (sender, receiver) = watch::channel(first);
+    tokio::spawn(async move {
+        while !sender.is_closed() {
+            tokio::time::sleep(SURVEY_PAUSE).await;
+            sender.send_replace(findings(&surveyor.survey().await.overview));
+        }
+    });
+    receiver
 }
 
 async fn activity(reports: &mut Option<Reports>, writes: &mut Writes) -> (Hottest, CallerRates) {

@@ -58,7 +58,7 @@ fn write_columns(
 }
 
 /// A sentence for each quota that is used to 80 % or more.
-pub(crate) fn quota_warnings(report: &UsageReport) -> impl Iterator<Item = String> {
+fn quota_warnings(report: &UsageReport) -> impl Iterator<Item = String> {
     report
         .fullest
         .iter()

@@ -81,10 +81,7 @@ fn only_the_creates_of_a_runaway_fail_and_all_tools_show_it() -> Result<()> {
             ("usage /registry/", "100 kB  /registry/events/"),
             ("usage /registry/pods/", "200 kB  (total)"),
             ("usage /registry/ -w json", r#""limit_bytes":100000"#),
-            (
-                "top",
-                "/registry/events/ has used 90% of its limit of 100 kB",
-            ),
+            ("top", "/registry/*/ has used 90% of its limit of 100 kB"),
         ] {
             let shown = ferroctl(&cluster, command)?;
             ensure!(shown.contains(words), "{shown}");

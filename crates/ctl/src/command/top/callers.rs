@@ -11,7 +11,6 @@ use tokio::time::{Instant, timeout};
 use super::TIMEOUT;
 use super::writes::{Hottest, directory_name};
 use crate::callers::Callers;
-use crate::print::quota_warnings;
 use crate::session::Settings;
 
 /// The members that report their callers, with their last reports.
@@ -60,15 +59,10 @@ impl Reports {
         }
         let began = std::mem::replace(&mut self.at, Instant::now());
         let mut counted = Callers::default();
-        let mut near_quotas = Vec::new();
         for (at, report) in asking.join_all().await {
             let last = &mut self.members[at].2;
             let before = last.take();
             if let Ok(Ok(report)) = report {
-                // All members have the same keys.
-                if near_quotas.is_empty() {
-                    near_quotas.extend(quota_warnings(&report));
-                }
                 let now = last.insert(Callers::default());
                 now.add(report.callers);
                 counted.add(before.into_iter().flat_map(|before| now.since(before)));
@@ -78,7 +72,6 @@ impl Reports {
         let silent = silent.map(|(endpoint, ..)| endpoint);
         CallerRates {
             missing: silent.chain(&self.unreachable).cloned().collect(),
-            near_quotas,
             rows: counted.sorted(),
             seconds: (self.at - began).as_secs_f64().max(0.001),
         }
@@ -92,8 +85,6 @@ pub(super) struct CallerRates {
     pub(super) seconds: f64,
     /// The endpoints that have not reported theirs.
     pub(super) missing: Vec<String>,
-    /// A sentence for each quota that is nearly used.
-    pub(super) near_quotas: Vec<String>,
 }
 
 impl CallerRates {

@@ -1,7 +1,7 @@
 //! Which members run etcd, from the metrics of one that runs ferrod.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use ferrod_gotext::GoDuration;
 use tokio::task::JoinSet;
@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout};
 use super::TIMEOUT;
 use crate::sample::{Sample, label};
 use crate::session::Settings;
+use crate::survey::unix_seconds;
 
 const PROGRAM: &str = "ferrod_server_member_program";
 
@@ -70,7 +71,7 @@ fn member(sample: &Sample, labels: &str) -> String {
         _ if is_asked => "the others are compared with it".to_owned(),
         None => "not compared yet".to_owned(),
         Some((_, at)) => {
-            let ago = Duration::from_secs(seconds_now().saturating_sub(*at as u64));
+            let ago = Duration::from_secs(unix_seconds().saturating_sub(*at as u64));
             format!("found equal {} ago", GoDuration::from(ago))
         }
     };
@@ -79,15 +80,6 @@ fn member(sample: &Sample, labels: &str) -> String {
         "ferrod" => format!("{id} runs ferrod; {comparison}"),
         _ => format!("{id} has not been seen yet"),
     }
-}
-
-#[expect(
-    clippy::disallowed_methods,
-    reason = "a command line tool is not simulated"
-)]
-fn seconds_now() -> u64 {
-    let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    since.unwrap_or_default().as_secs()
 }
 
 #[cfg(test)]

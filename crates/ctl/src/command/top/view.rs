@@ -1,6 +1,7 @@
 //! Draws the report.
 
 use bytes::Bytes;
+use ferrod_dashboard::internal::{Finding, Severity};
 use ferrod_gotext::format_size;
 use ratatui::buffer::Buffer;
 use ratatui::layout::{Alignment, Constraint, Layout, Rect};
@@ -11,6 +12,7 @@ use ratatui::widgets::{Cell, Paragraph, Row, Table, Widget, Wrap};
 use super::callers::CallerRates;
 use super::writes::Hottest;
 use crate::directories::short_name;
+use crate::print::headline;
 use crate::sample::MemberRates;
 
 /// Width of the first column, which also takes what is left.
@@ -32,7 +34,7 @@ const COLUMNS: [(&str, u16); 13] = [
     ("VERSION", 8),
 ];
 
-/// Draws the outages, the members, the directories that are written most, and the callers.
+/// Draws the members, the directories that are written most, and the callers.
 pub(super) fn draw(
     members: &[MemberRates],
     hottest: &Hottest,
@@ -40,7 +42,6 @@ pub(super) fn draw(
     area: Rect,
     buffer: &mut Buffer,
 ) {
-    let area = draw_outages(members, &callers.near_quotas, area, buffer);
     let height = u16::try_from(members.len())
         .unwrap_or(u16::MAX)
         .saturating_add(2);
@@ -93,25 +94,22 @@ pub(super) fn draw(
     note.render(bottom, buffer);
 }
 
-/// Says which members refuse writes and why, and which quotas are near. Returns the area below.
-fn draw_outages(
-    members: &[MemberRates],
-    near_quotas: &[String],
-    area: Rect,
-    buffer: &mut Buffer,
-) -> Rect {
-    let line = |member: &MemberRates| {
-        let text = format!(
-            "{} refuses writes: {}",
-            member.endpoint,
-            member.outage.as_ref()?
-        );
-        Some(Line::from(text).red().bold())
+/// Draws the worst findings in up to a third of the area. Returns the area below.
+pub(super) fn draw_findings(findings: &[Finding], area: Rect, buffer: &mut Buffer) -> Rect {
+    if findings.is_empty() {
+        return area;
+    }
+    let line = |finding: &Finding| match finding.severity {
+        Severity::Problem => Line::from(headline(finding)).red().bold(),
+        Severity::Warning => Line::from(headline(finding)).yellow(),
     };
-    let quotas = near_quotas
-        .iter()
-        .map(|text| Line::from(text.as_str()).red());
-    let lines: Vec<Line<'_>> = members.iter().filter_map(line).chain(quotas).collect();
+    let room = usize::from(area.height / 3).saturating_sub(2).max(1);
+    let mut lines: Vec<_> = findings.iter().take(room).map(line).collect();
+    let note = match findings.len() - lines.len() {
+        0 => "`ferroctl doctor` says what to do.".to_owned(),
+        more => format!("`ferroctl doctor` shows {more} more, and says what to do."),
+    };
+    lines.extend([Line::from(note).dim(), Line::default()]);
     let height = Constraint::Length(u16::try_from(lines.len()).unwrap_or(u16::MAX));
     let [above, below] = Layout::vertical([height, Constraint::Fill(1)]).areas(area);
     Paragraph::new(lines).render(above, buffer);

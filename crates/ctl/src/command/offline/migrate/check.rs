@@ -1,7 +1,7 @@
 //! `migrate --check`: whether a running cluster can move to ferrod one member at a time, and how.
 //!
-//! It only reads. `survey.rs` asks the members, `findings.rs` judges their answers, and `steps.rs`
-//! words the way.
+//! It only reads. To the survey and the rules of `doctor`, `survey.rs` and `findings.rs` add what
+//! concerns a move, and `steps.rs` words the way.
 
 mod agreement;
 mod findings;

@@ -1,40 +1,13 @@
 //! What speaks against a move, and what the operator should know.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use ferrod_client::proto::AlarmType;
-use ferrod_config::{Config, ProcessInput, Startup, check_peer_release};
+use ferrod_config::check_peer_release;
+use ferrod_dashboard::internal::{FindingId, Severity, findings, flag_differences};
 use ferrod_gotext::format_size;
 
 use super::survey::{Survey, TrialConversion, minor_version};
-
-/// Flags that must be equal on all members, each with its value. Of `--auth-token`, the paths of
-/// the keys may differ.
-const SHARED_FLAGS: [(&str, ShowValue); 7] = [
-    ("--max-learners", |config| {
-        config.cluster.learners_max.to_string()
-    }),
-    ("--max-request-bytes", |config| {
-        config.limits.request_bytes_max.to_string()
-    }),
-    ("--max-txn-ops", |config| {
-        config.limits.txn_ops_max.to_string()
-    }),
-    ("--heartbeat-interval", |config| {
-        config.raft.heartbeat_interval.as_millis().to_string()
-    }),
-    ("--election-timeout", |config| {
-        config.raft.election_timeout.as_millis().to_string()
-    }),
-    ("--auth-token", |config| {
-        config.auth.token.split(',').take(1).collect()
-    }),
-    ("--auth-token-ttl", |config| {
-        config.auth.token_ttl.as_secs().to_string()
-    }),
-];
-
-type ShowValue = fn(&Config) -> String;
+use crate::survey::flags::read_flags;
 
 #[derive(Debug, Default)]
 pub(super) struct Findings {
@@ -53,23 +26,26 @@ impl Findings {
         findings
     }
 
+    /// The problems of `doctor`. A move also needs the answers of each member itself.
     fn judge_health(&mut self, survey: &Survey) {
+        let mut general = findings(&survey.overview);
         for member in &survey.members {
             if let Err(reason) = &member.answers {
                 let name = member.name();
+                general.retain(|finding| finding.member != name || finding.id == FindingId::Alarm);
                 self.problems.push(format!(
                     "{name} does not answer ({reason}): start it, or remove it"
                 ));
             }
         }
-        for alarm in &survey.alarms {
-            let kind =
-                AlarmType::try_from(alarm.alarm).map_or("unknown", |kind| kind.as_str_name());
-            self.problems.push(format!(
-                "member {:x} has raised the alarm {kind}: remove its cause, and disarm it",
-                alarm.member_id
-            ));
-        }
+        // An etcd member blocks the autopilot, and the move is the remedy.
+        general
+            .retain(|it| it.severity == Severity::Problem && it.id != FindingId::AutopilotBlocked);
+        self.problems.extend(
+            general
+                .iter()
+                .map(|it| format!("{} {}", it.summary, it.advice)),
+        );
     }
 
     fn judge_versions(&mut self, survey: &Survey) {
@@ -100,10 +76,10 @@ impl Findings {
     }
 
     fn judge_flags(&mut self, survey: &Survey) {
-        let (mut configs, mut unseen) = (Vec::new(), Vec::new());
+        let mut unseen = Vec::new();
         for (member, answers) in survey.answered() {
             match answers.flags.as_deref().map(read_flags) {
-                Some(Ok(Some(config))) => configs.push((member.name(), config)),
+                Some(Ok(Some(_))) => {}
                 Some(Err(refusal)) => {
                     let name = member.name();
                     self.problems
@@ -112,50 +88,22 @@ impl Findings {
                 Some(Ok(None)) | None => unseen.push(member.name()),
             }
         }
-        let defaults = read_flags(&[]).ok().flatten();
-        for (flag, show) in SHARED_FLAGS {
-            let values = configs
-                .iter()
-                .map(|(name, config)| (name.clone(), show(config)));
-            // A member without the flag may have the value from its environment.
-            self.compare(
-                flag,
-                &values.collect::<Vec<_>>(),
-                defaults.as_ref().map(show),
-            );
+        for difference in flag_differences(&survey.overview) {
+            match difference.is_certain {
+                true => self.problems.push(difference.text),
+                false => self.warnings.push(difference.text),
+            }
         }
-        let reported = survey
-            .answered()
-            .filter(|(_, answers)| answers.status.db_size_quota != 0);
-        let quotas = reported
-            .map(|(member, answers)| (member.name(), answers.status.db_size_quota.to_string()));
-        self.compare("--quota-backend-bytes", &quotas.collect::<Vec<_>>(), None);
         if !unseen.is_empty() {
+            let defaults = read_flags(&[]).into_iter().flatten();
+            let shared: Vec<_> = defaults
+                .flat_map(|config| config.shared_flags().into_keys())
+                .collect();
             self.warnings.push(format!(
                 "the flags of {} cannot be seen from here: check that all members have the same {}",
                 unseen.join(", "),
-                SHARED_FLAGS.map(|(flag, _)| flag).join(", ")
+                shared.join(", ")
             ));
-        }
-    }
-
-    /// Reports a flag whose values differ. If the only other one is `unsure`, they may be equal.
-    fn compare(&mut self, flag: &str, values: &[(String, String)], unsure: Option<String>) {
-        let mut distinct: BTreeSet<&String> = values.iter().map(|(_, value)| value).collect();
-        if distinct.len() < 2 {
-            return;
-        }
-        let listed = values
-            .iter()
-            .map(|(name, value)| format!("{value} on {name}"));
-        let listed = listed.collect::<Vec<_>>().join(", ");
-        let text = format!("{flag} must be equal on all members, but is {listed}");
-        distinct.retain(|value| Some(*value) != unsure.as_ref());
-        match distinct.len() {
-            1 => self
-                .warnings
-                .push(format!("{text}, unless an environment variable sets it")),
-            _ => self.problems.push(text),
         }
     }
 
@@ -215,20 +163,5 @@ impl Findings {
                 "the role {role:?} has more than 12 permissions, some with the same key: do not change it while both programs run"
             ));
         }
-    }
-}
-
-/// What ferrod would make of a member's command line. `None` if that is not all of its
-/// configuration; the error is the message with which ferrod would end.
-pub(super) fn read_flags(flags: &[String]) -> Result<Option<Config>, String> {
-    let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
-    let input = ProcessInput {
-        // The file is on another machine.
-        read_file: |_| Err(std::io::ErrorKind::NotFound.into()),
-        ..ProcessInput::from_flags(&flags)
-    };
-    match Startup::read(&input) {
-        Startup::Exit(message) => Err(message.stderr.lines().take(1).collect()),
-        Startup::Prepared(start) => Ok(start.outcome.ok()),
     }
 }

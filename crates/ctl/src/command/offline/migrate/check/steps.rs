@@ -2,8 +2,8 @@
 
 use ferrod_gotext::format_size;
 
-use super::findings::read_flags;
 use super::survey::{Survey, SurveyedMember};
+use crate::survey::flags::read_flags;
 
 /// Keeps the way back to etcd 3.6 open.
 const KEEP_3_6: &str = "--max-cluster-version=3.6";

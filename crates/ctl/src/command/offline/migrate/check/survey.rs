@@ -1,12 +1,13 @@
-//! Asks a cluster for all that the check needs.
+//! Adds to the survey of a cluster what only a move needs.
 
 use std::fs::File;
 use std::io::Write as _;
 use std::path::Path;
 
 use ferrod_client::proto::usage::UsageRequest;
-use ferrod_client::proto::{AlarmMember, Member, StatusResponse};
+use ferrod_client::proto::{Member, StatusResponse};
 use ferrod_client::{Client, Code};
+use ferrod_dashboard::internal::Overview;
 use ferrod_migrate::internal::ScratchDir;
 use serde::Deserialize;
 
@@ -14,6 +15,7 @@ use crate::Error;
 use crate::error::chain;
 use crate::interrupt::Interrupt;
 use crate::session::Settings;
+use crate::survey::{self, Surveyor};
 
 /// With more permissions, etcd's order of those with the same key is not defined.
 const SORTED_PERMISSIONS_MAX: usize = 12;
@@ -24,7 +26,7 @@ pub(super) struct Survey {
     pub(super) cluster_id: u64,
     pub(super) members: Vec<SurveyedMember>,
     pub(super) has_auth: bool,
-    pub(super) alarms: Vec<AlarmMember>,
+    pub(super) overview: Overview,
     /// Roles that ferrod and etcd may change in different ways.
     pub(super) ambiguous_roles: Vec<String>,
     pub(super) trial: TrialConversion,
@@ -74,14 +76,21 @@ impl Survey {
         let mut survey = Survey {
             cluster_id: list.header.map_or(0, |header| header.cluster_id),
             has_auth: client.auth_status().await?.enabled,
-            alarms: client.alarm_list().await?.alarms,
             ambiguous_roles: ambiguous_roles(&client).await?,
             ..Survey::default()
         };
+        // The given endpoints may be those of a proxy, which cannot stand for one member.
+        let urls = list
+            .members
+            .iter()
+            .flat_map(|member| member.client_urls.clone());
+        let surveyor = Surveyor::thorough(settings.clone().with_endpoints(urls.collect()));
+        let general = surveyor.survey().await;
         for listed in list.members {
-            let answers = ask(&listed, settings).await;
+            let answers = ask(&listed, &general, &surveyor, settings).await;
             survey.members.push(SurveyedMember { listed, answers });
         }
+        survey.overview = general.overview;
         survey
             .members
             .sort_by(|one, other| one.listed.name.cmp(&other.listed.name));
@@ -177,59 +186,56 @@ pub(super) fn minor_version(version: &str) -> Option<String> {
     Some(format!("{}.{}", numbers.next()??, numbers.next()??))
 }
 
-async fn ask(member: &Member, settings: &Settings) -> Result<MemberAnswers, String> {
-    let mut answers = Err("it has never started".to_owned());
-    for endpoint in &member.client_urls {
-        answers = match ask_at(endpoint, settings).await {
-            Ok(found)
-                if found
-                    .status
-                    .header
-                    .is_some_and(|header| header.member_id == member.id) =>
-            {
-                return Ok(found);
-            }
-            Ok(_) => Err(format!("another member answers at {endpoint}")),
-            Err(error) => Err(format!("{endpoint}: {}", error.with_cause())),
-        };
+async fn ask(
+    member: &Member,
+    general: &survey::Survey,
+    surveyor: &Surveyor,
+    settings: &Settings,
+) -> Result<MemberAnswers, String> {
+    #[derive(Deserialize)]
+    struct Versions {
+        etcdcluster: String,
     }
-    answers
+    let id = format!("{:x}", member.id);
+    let Some(answers) = general.answers_of(&id) else {
+        let entry = general.overview.members.iter().find(|entry| entry.id == id);
+        let failures = entry.and_then(|entry| entry.failure.as_ref()).into_iter();
+        let failure = failures
+            .chain(&general.overview.other_endpoints)
+            .find(|it| member.client_urls.contains(&it.endpoint));
+        return Err(failure.map_or_else(|| "it has never started".to_owned(), ToString::to_string));
+    };
+    let endpoint = &answers.endpoint;
+    let failed = |error: String| format!("{endpoint}: {error}");
+    let status = answers
+        .status
+        .clone()
+        .ok_or_else(|| failed(answers.error.clone().unwrap_or_default()))?;
+    let is_ferrod = runs_ferrod(endpoint, surveyor).await;
+    // The pages may be on another port.
+    let versions = settings.page_of(endpoint, "/version").await.ok();
+    let versions = versions.and_then(|text| serde_json::from_str::<Versions>(&text).ok());
+    Ok(MemberAnswers {
+        endpoint: endpoint.clone(),
+        status,
+        is_ferrod: is_ferrod.map_err(|error| failed(error.with_cause()))?,
+        cluster_version: versions.map(|versions| versions.etcdcluster),
+        flags: answers.flags.clone(),
+    })
 }
 
-async fn ask_at(
-    endpoint: &str,
-    settings: &Settings,
-) -> Result<MemberAnswers, ferrod_client::Error> {
-    #[derive(Deserialize)]
-    struct Fields {
-        etcdcluster: Option<String>,
-        cmdline: Option<Vec<String>>,
-    }
-    let client = settings.connect_to(endpoint).await?;
-    let status = client.status().await?;
-    let is_ferrod = match client.usage(UsageRequest::default()).await {
-        Ok(_) => true,
+async fn runs_ferrod(endpoint: &str, surveyor: &Surveyor) -> Result<bool, ferrod_client::Error> {
+    let client = surveyor.client(endpoint).await?;
+    match client.usage(UsageRequest::default()).await {
+        Ok(_) => Ok(true),
         // etcd does not have this call. ferrod may refuse it, for example as a learner.
         Err(ferrod_client::Error::Status { code, ref text })
             if code != Code::Unavailable || text.starts_with("etcdserver:") =>
         {
-            code != Code::Unimplemented
+            Ok(code != Code::Unimplemented)
         }
-        Err(error) => return Err(error),
-    };
-    // The pages may be on another port.
-    let page = async |path| {
-        let text = settings.page_of(endpoint, path).await.ok()?;
-        serde_json::from_str::<Fields>(&text).ok()
-    };
-    let command_line = page("/debug/vars").await.and_then(|fields| fields.cmdline);
-    Ok(MemberAnswers {
-        endpoint: endpoint.to_owned(),
-        status,
-        is_ferrod,
-        cluster_version: page("/version").await.and_then(|fields| fields.etcdcluster),
-        flags: command_line.map(|words| words.into_iter().skip(1).collect()),
-    })
+        Err(error) => Err(error),
+    }
 }
 
 async fn ambiguous_roles(client: &Client) -> Result<Vec<String>, Error> {

@@ -1,7 +1,8 @@
-use ferrod_client::proto::{AlarmMember, AlarmType, Member, StatusResponse};
+use ferrod_client::proto::{Member, MemberListResponse, ResponseHeader, StatusResponse};
 
 use super::survey::{MemberAnswers, TrialConversion};
 use super::*;
+use crate::survey::Answers;
 
 const QUOTA: i64 = 1_000_000;
 
@@ -17,6 +18,10 @@ fn healthy() -> Survey {
         answers: Ok(MemberAnswers {
             endpoint: format!("http://m{id}:2379"),
             status: StatusResponse {
+                header: Some(ResponseHeader {
+                    member_id: id,
+                    ..ResponseHeader::default()
+                }),
                 version: "3.6.14".into(),
                 storage_version: "3.6.0".into(),
                 leader: 1,
@@ -50,8 +55,27 @@ fn add_flag(survey: &mut Survey, member: usize, flag: &str) {
         .push(flag.into());
 }
 
-fn text(survey: &Survey) -> String {
-    report(survey, &Findings::of(survey)).join("\n")
+/// Judges the survey with the overview that follows from its answers.
+fn judge(survey: &mut Survey) -> Findings {
+    let members = survey.members.iter().map(|it| it.listed.clone()).collect();
+    let list = MemberListResponse {
+        header: None,
+        members,
+    };
+    let answers = survey.answered().map(|(_, answers)| Answers {
+        endpoint: answers.endpoint.clone(),
+        status: Some(answers.status.clone()),
+        flags: answers.flags.clone(),
+        list: Some(list.clone()),
+        ..Answers::default()
+    });
+    survey.overview = crate::survey::Survey::of(answers.collect()).overview;
+    Findings::of(survey)
+}
+
+fn text(survey: &mut Survey) -> String {
+    let findings = judge(survey);
+    report(survey, &findings).join("\n")
 }
 
 #[test]
@@ -59,7 +83,7 @@ fn the_steps_leave_out_ferrods_and_end_with_the_leader() {
     let mut survey = healthy();
     answers(&mut survey, 1).is_ferrod = true;
     answers(&mut survey, 1).status.version = "3.7.4".into();
-    let report = text(&survey);
+    let report = text(&mut survey);
     assert!(
         !report.contains("Problems") && !report.contains("Warnings"),
         "{report}"
@@ -74,9 +98,9 @@ fn the_steps_leave_out_ferrods_and_end_with_the_leader() {
         assert!(report.contains(expected), "{expected}\n{report}");
     }
     survey.members.truncate(1);
-    assert!(text(&survey).contains("no quorum"));
+    assert!(text(&mut survey).contains("no quorum"));
     answers(&mut survey, 0).is_ferrod = true;
-    assert!(text(&survey).contains("All members run ferrod."));
+    assert!(text(&mut survey).contains("All members run ferrod."));
 }
 
 type Change = fn(&mut Survey);
@@ -109,7 +133,7 @@ fn each_obstacle_is_one_problem() {
                 add_flag(s, 0, "--max-learners=2");
                 add_flag(s, 1, "--max-learners=3");
             },
-            "2 on m1, 3 on m2, 1 on m3",
+            "1 on m3; 2 on m1; 3 on m2",
         ),
         (
             |s| s.trial = TrialConversion::Converted(QUOTA as u64),
@@ -121,19 +145,14 @@ fn each_obstacle_is_one_problem() {
         ),
         (|s| s.lack_of_space = Some("no room".into()), "no room"),
         (
-            |s| {
-                s.alarms.push(AlarmMember {
-                    member_id: 2,
-                    alarm: AlarmType::Nospace.into(),
-                });
-            },
+            |s| answers(s, 0).status.errors = vec!["memberID:2 alarm:NOSPACE".into()],
             "NOSPACE",
         ),
     ];
     for (change, expected) in cases {
         let mut survey = healthy();
         change(&mut survey);
-        let problems = Findings::of(&survey).problems;
+        let problems = judge(&mut survey).problems;
         assert!(
             matches!(&problems[..], [one] if one.contains(expected)),
             "{expected}: {problems:?}"
@@ -170,7 +189,7 @@ fn what_is_not_sure_is_one_warning() {
     for (change, expected) in cases {
         let mut survey = healthy();
         change(&mut survey);
-        let Findings { problems, warnings } = Findings::of(&survey);
+        let Findings { problems, warnings } = judge(&mut survey);
         assert_eq!(problems, Vec::<String>::new());
         assert!(
             matches!(&warnings[..], [one] if one.contains(expected)),
