@@ -14,6 +14,8 @@ for server in ferrod etcd; do
   ferroctl put /registry/pods/web 1
   ferroctl put /registry/secrets/token 2
 
+  block 'ferroctl doctor' >shown
+  prints 'Examined 1 member: no problems' cat shown
   block 'ferroctl top' >shown
   prints 'localhost:2379' cat shown
   prints 'pods/' cat shown
