@@ -4,10 +4,8 @@
 // level; and a folder for the screenshots, if they are wanted. `CHROMIUM` may name the browser.
 
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 
-import axe from 'axe-core';
-import { chromium } from 'playwright-core';
+import { checkAccess, faults, newPage, provoked, run } from './driver.js';
 
 const [urls, keys = '20000', folder] = process.argv.slice(2);
 const members = urls.split(',');
@@ -39,49 +37,26 @@ async function fill() {
   await put('/config/shop.json', '{"currency":"EUR","features":["search","cart","gifts"],"replicas":4}');
 }
 
-const browserPath = () => process.env.CHROMIUM ?? execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
-
-/** Everything that must not happen on any page. */
-const faults = [];
-/** Statuses that a test provokes. */
-let expected = [];
-
-async function open(browser, options = {}) {
-  const context = await browser.newContext({ viewport: { width: 1100, height: 800 }, ...options });
-  const page = await context.newPage();
-  page.setDefaultTimeout(15_000);
-  page.on('pageerror', (error) => faults.push(`error on the page: ${error.stack}`));
-  page.on('dialog', (dialog) => faults.push(`a script has run: ${dialog.message()}`));
-  page.on('console', (message) => {
-    const isExpected = expected.some((status) => message.text().includes(`status of ${status}`));
-    if (message.type() === 'error' && !isExpected) faults.push(`console: ${message.text()}`);
-  });
-  page.on('request', (request) => {
-    if (!request.url().startsWith(base)) faults.push(`request to another host: ${request.url()}`);
-  });
-  return page;
-}
-
-async function checkAccess(page, what) {
-  await page.evaluate(axe.source);
-  const { violations } = await page.evaluate(() => globalThis.axe.run());
-  const texts = violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.html).join('\n  ')}`);
-  assert.deepEqual(texts, [], `accessibility of ${what}`);
-}
-
+const open = (browser, options) => newPage(browser, base, options);
 const shot = (page, name) => folder && page.screenshot({ path: `${folder}/dashboard-${name}.png` });
 const view = async (page, hash) => {
   await page.goto(`${base}/dashboard${hash}`);
   await page.locator('h1').waitFor();
 };
 
+async function checkLinedUp(locator) {
+  const tops = await locator.evaluateAll((all) => all.map((one) => one.getBoundingClientRect().top));
+  assert.deepEqual(tops, members.map(() => tops[0]));
+}
+
 const tests = {
   async 'the latency of the leader comes first'(browser) {
     const page = await open(browser);
     await page.goto(`${base}/dashboard`);
-    await page.locator('.verdict').waitFor();
+    await page.locator('.findings').waitFor();
     await page.getByText(/^Leader .*, term/).waitFor();
     await page.getByRole('img', { name: 'Commit a proposal' }).waitFor();
+    await checkLinedUp(page.getByRole('heading', { name: 'Reach it from the leader' }));
     await checkAccess(page, 'latency');
   },
 
@@ -91,13 +66,13 @@ const tests = {
     await page.goto(`${base}/dashboard`);
     const state = page.locator('.state');
     await page.getByText(/^Leader /).waitFor();
-    const before = await state.textContent();
+    const [before] = (await state.textContent()).split(',');
     const { leader } = await api('maintenance/status');
     const { members: all } = await api('cluster/member/list');
     const url = all.find(({ ID }) => ID === leader).clientURLs[0];
     await api('maintenance/transfer-leadership', { targetID: all.find(({ ID }) => ID !== leader).ID }, { url });
     const since = Date.now();
-    await page.waitForFunction((text) => document.querySelector('.state').textContent !== text, before, { polling: 20 });
+    await page.waitForFunction((text) => !document.querySelector('.state').textContent.startsWith(text), before, { polling: 20 });
     console.log(`  seen after ${Date.now() - since} ms`);
     await page.getByText('Changes of the leader').waitFor();
   },
@@ -105,7 +80,9 @@ const tests = {
   async 'the members are listed'(browser) {
     const page = await open(browser);
     await view(page, '#cluster');
-    await page.getByText(/used of/).first().waitFor();
+    await page.getByText(/^2\sGiB, \d+% used$/).first().waitFor();
+    await page.getByText(/^ferrod \d+\.\d+\.\d+ \(\w+\)$/).first().waitFor();
+    await checkLinedUp(page.getByText('For members'));
     await checkAccess(page, 'cluster');
     await page.getByRole('button', { name: 'Compact the history' }).click();
     await page.getByRole('dialog').getByText('Older values of all keys are forgotten').waitFor();
@@ -120,16 +97,16 @@ const tests = {
     const card = page.getByRole('region', { name: 'Continuous backup' });
     const { header } = await put('/shipped', '');
     await card.getByText(new RegExp(` to ${Number(header.revision).toLocaleString('en')}$`)).waitFor();
-    await card.getByText('The backup is up to date.').waitFor();
     const error = '<Error><Code>AccessDenied</Code></Error>';
     await page.route('**/dashboard/members*', async (route) => {
       const json = await (await route.fetch()).json();
       for (const { report } of json.members) {
         if (report) Object.assign(report.continuous_backup, { error, error_time: json.time, error_cause: 'denied' });
       }
+      json.findings = [{ id: 'backup', severity: 'warning', summary: error, advice: `\`${error}\`` }];
       await route.fulfill({ json });
     });
-    await card.getByText('The backup is failing (denied).').waitFor();
+    await page.locator('.findings code').getByText(error).waitFor();
     await card.getByText(error).waitFor();
     await checkAccess(page, 'a failing backup');
     await page.unrouteAll({ behavior: 'wait' });
@@ -167,6 +144,26 @@ const tests = {
     await page.getByText('Saved.').waitFor();
     const { kvs } = await api('kv/range', { key: base64('/config/shop.json') });
     assert.equal(Buffer.from(kvs[0].value, 'base64').toString(), '{"currency":"CHF"}');
+  },
+
+  async 'a change behind the editor or a dialog is not lost'(browser) {
+    await put('/raced', 'first');
+    const page = await open(browser);
+    await view(page, '#key/%2Fraced');
+    await page.getByRole('button', { name: 'Edit' }).click();
+    await put('/raced', 'second');
+    await page.getByText(/^Changed just now/).waitFor();
+    await page.getByRole('button', { name: 'Cancel' }).click();
+    await page.getByText('second').waitFor();
+    await page.getByRole('button', { name: 'Delete' }).click();
+    await put('/raced', 'third');
+    await page.getByText('third').waitFor();
+    await page.getByRole('dialog').getByRole('button', { name: 'Delete' }).click();
+    await page.getByText(/^Not deleted/).waitFor();
+
+    await put('/raced', 'k8s:enc:aescbc:v1:key1:');
+    await page.getByText(/^Read-only/).waitFor();
+    assert.equal(await page.getByRole('button', { name: /Edit|Delete/ }).count(), 0);
   },
 
   async 'an edited text keeps its line breaks'(browser) {
@@ -261,9 +258,11 @@ const tests = {
 
   async 'everything can be reached by keyboard'(browser) {
     const page = await open(browser);
-    await view(page, '#latency');
+    await view(page, '#cluster');
     await page.keyboard.press('Tab');
     assert.equal(await page.evaluate(() => document.activeElement.textContent), 'Skip to the content');
+    await page.keyboard.press('Enter');
+    assert.deepEqual(await page.evaluate(() => [location.hash, document.activeElement.id]), ['#cluster', 'main']);
     await page.getByRole('link', { name: 'Keys' }).focus();
     await page.keyboard.press('Enter');
     await page.getByRole('link', { name: '/config/' }).focus();
@@ -276,9 +275,10 @@ const tests = {
   async 'charts show what happened before'(browser) {
     const page = await open(browser);
     await view(page, '#latency');
-    await page.locator('.verdict').waitFor();
-    const drawn = await page.locator('.chart.big .p99').getAttribute('d');
-    assert.ok(drawn.startsWith('M'), 'there are measurements');
+    await page.locator('.findings').waitFor();
+    for (const line of ['p99', 'requests', 'bytes']) assert.match(await page.locator(`.chart.big .${line}`).getAttribute('d'), /^M[\d .hLM-]+$/);
+    const busiest = page.locator('.card', { hasText: 'Requests per second' }).locator('dd').last();
+    assert.match(await busiest.textContent(), /[1-9]/);
     await shot(page, 'latency');
   },
 
@@ -292,7 +292,7 @@ const tests = {
     await api('auth/role/grant', { name: 'config-reader', perm });
     await api('auth/user/grant', { user: 'reader', role: 'config-reader' });
     await api('auth/enable');
-    expected = [400, 401, 403];
+    provoked.push(400, 401, 403);
     const page = await open(browser);
     const logIn = async (name, password) => {
       await page.getByLabel('User').fill(name);
@@ -321,29 +321,9 @@ const tests = {
     } finally {
       const { token } = await api('auth/authenticate', { name: 'root', password: 'secret' });
       await api('auth/disable', {}, { token });
-      expected = [];
     }
   },
 };
 
-// Chromium looks for updates and for its maker's hosts otherwise.
-const quiet = ['--disable-background-networking', '--disable-component-update', '--disable-quic', '--disable-sync', '--no-first-run'];
-const browser = await chromium.launch({ executablePath: browserPath(), args: quiet });
 await fill();
-let failed = 0;
-const only = process.env.ONLY ?? '';
-const chosen = Object.entries(tests).filter(([name]) => name.includes(only));
-for (const [name, test] of chosen) {
-  try {
-    await test(browser);
-    assert.deepEqual(faults, []);
-    console.log(`ok: ${name}`);
-  } catch (error) {
-    failed += 1;
-    console.log(`FAILED: ${name}\n${error.stack}`);
-  }
-  faults.length = 0;
-}
-await browser.close();
-console.log(`${chosen.length - failed} passed, ${failed} failed`);
-process.exitCode = failed ? 1 : 0;
+await run(tests);

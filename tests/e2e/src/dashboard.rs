@@ -1,14 +1,17 @@
-//! The dashboard in a real browser, on a cluster of three members.
+//! The dashboard in a real browser, and `ferroctl doctor`, on clusters of three members.
 //!
 //! `tests/browser` has the tests. They also look for what an accessibility checker finds, for
 //! requests to other hosts, and for errors in the browser's console.
+
+mod doctor;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use ferrod_harness::binaries::{target_dir, workspace};
+use ferrod_harness::binaries::{self, target_dir, workspace};
+use ferrod_harness::certificates::Certificates;
 use ferrod_harness::clock::poll;
 use ferrod_harness::pages;
 use ferrod_harness::s3::{Condition, S3Server, SECRET_KEY};
@@ -27,9 +30,12 @@ pub struct Options {
     /// Writes the screenshots of the documentation into this folder
     #[arg(long)]
     pub screenshots: Option<PathBuf>,
+    /// Also lets `doctor` examine members of the newest release
+    #[arg(long)]
+    pub released: bool,
 }
 
-/// Runs the tests of the page's modules, and then those in the browser.
+/// Runs the tests of the page's modules and eslint, then those of `doctor` and in the browser.
 ///
 /// # Errors
 /// If a test fails, or the browser is not installed.
@@ -41,12 +47,69 @@ pub fn run(options: &Options) -> Result<()> {
             .arg(source.join("modules.test.js")),
     )?;
 
-    // The program is run from beside its packages, where it finds them.
-    let tools = target_dir().join("tools/browser");
-    let program = tools.join("browser.js");
-    std::fs::copy(source.join("browser.js"), &program)
-        .with_context(|| format!("{}: run `cargo xtask install browser`", tools.display()))?;
+    // These files are run from beside their packages, where they find them.
+    for file in ["browser.js", "driver.js", "eslint.config.js", "incident.js"] {
+        std::fs::copy(source.join(file), tool(file))
+            .context("run `cargo xtask install browser`")?;
+    }
+    let mut eslint = Command::new(tool("node_modules/.bin/eslint"));
+    eslint
+        .current_dir(workspace())
+        .args(["--max-warnings=0", "--config"]);
+    call(eslint.arg(tool("eslint.config.js")))?;
+
     let server = Program::under_test(options.subject.as_deref())?;
+    let screenshots = options
+        .screenshots
+        .as_ref()
+        .map(std::path::absolute)
+        .transpose()?;
+    // They mostly wait.
+    std::thread::scope(|scope| {
+        let others = scope.spawn(|| {
+            doctor::run(&server, options.released)?;
+            incident(server.clone(), screenshots.as_deref())
+        });
+        let used = daily_use(server.clone(), options.keys, screenshots.as_deref());
+        others.join().expect("tests return their errors").and(used)
+    })
+}
+
+fn tool(name: &str) -> PathBuf {
+    target_dir().join("tools/browser").join(name)
+}
+
+/// A cluster that demands client certificates falls apart, seen through `ferroctl dashboard`.
+fn incident(server: Program, screenshots: Option<&Path>) -> Result<()> {
+    let certificates = Certificates::new()?;
+    let files = &certificates.files;
+    let server = server
+        .clients_over_tls()
+        .flag("--client-cert-auth")
+        .flag("--enable-grpc-gateway=false")
+        .flag(format!("--trusted-ca-file={}", files.ca.display()))
+        .flag(format!("--cert-file={}", files.server.cert.display()))
+        .flag(format!("--key-file={}", files.server.key.display()));
+    run_test(async |folder| {
+        let mut cluster = Cluster::new(server, folder, 3)?;
+        cluster.start_all().await?;
+        let urls = [0, 1, 2].map(|member| cluster.setup(member).endpoint());
+        let pids = [cluster.process(0)?.pid(), cluster.process(1)?.pid()];
+        call(
+            Command::new("node")
+                .arg(tool("incident.js"))
+                .arg(binaries::ferroctl()?)
+                .args(pids.map(|pid| pid.to_string()))
+                .args(screenshots)
+                .env("ETCDCTL_ENDPOINTS", urls.join(","))
+                .env("ETCDCTL_CACERT", &files.ca)
+                .env("ETCDCTL_CERT", &files.client.cert)
+                .env("ETCDCTL_KEY", &files.client.key),
+        )
+    })
+}
+
+fn daily_use(server: Program, keys: u32, screenshots: Option<&Path>) -> Result<()> {
     run_test(async |folder| {
         let server = server.flag(format!("--backup-url=file://{}/bucket", folder.display()));
         let cluster = Cluster::start(server, folder, 3).await?;
@@ -55,12 +118,10 @@ pub fn run(options: &Options) -> Result<()> {
             .map(|member| cluster.setup(member).endpoint());
         let mut browser = Command::new("node");
         browser
-            .arg(&program)
+            .arg(tool("browser.js"))
             .arg(urls.collect::<Vec<_>>().join(","))
-            .arg(options.keys.to_string());
-        if let Some(screenshots) = &options.screenshots {
-            browser.arg(std::path::absolute(screenshots)?);
-        }
+            .arg(keys.to_string())
+            .args(screenshots);
         // Nothing else runs on this thread.
         call(&mut browser)
     })
