@@ -5,8 +5,8 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use ferrod_proto::internal::{FieldValue, Fields};
 use ferrod_proto::schema::{FieldKind, MessageType};
-use prost::encoding::{WireType, decode_key, decode_varint};
 use serde::Serialize;
 
 /// How deep messages may nest. A transaction needs two levels.
@@ -18,7 +18,7 @@ pub enum EncodeError {
     /// The bytes are not an encoded message of this type.
     #[error("malformed message")]
     Malformed,
-    /// A number in the message is damaged.
+    /// A decoder's error, for callers to convert. [`encode`] returns `Malformed` instead.
     #[error("malformed message")]
     Number(#[from] prost::DecodeError),
     /// Messages are nested too deep.
@@ -34,39 +34,17 @@ pub fn encode(message: &MessageType, encoded: &[u8], out: &mut Vec<u8>) -> Resul
     write_message(message, encoded, out, DEPTH_MAX)
 }
 
-/// The value of a field.
-enum Value<'m> {
-    Varint(u64),
-    Bytes(&'m [u8]),
-}
-
-impl<'m> Value<'m> {
-    /// Takes the value at the beginning of `encoded`.
-    fn take(wire_type: WireType, encoded: &mut &'m [u8]) -> Result<Value<'m>, EncodeError> {
-        let number = decode_varint(encoded)?;
-        match wire_type {
-            WireType::Varint => Ok(Value::Varint(number)),
-            WireType::LengthDelimited => {
-                let len = usize::try_from(number).map_err(|_| EncodeError::Malformed)?;
-                let bytes = encoded.split_off(..len).ok_or(EncodeError::Malformed)?;
-                Ok(Value::Bytes(bytes))
-            }
-            // No message of etcd's API has such fields.
-            _ => Err(EncodeError::Malformed),
-        }
-    }
-
-    fn is_default(&self, kind: &FieldKind) -> bool {
-        match self {
-            Value::Varint(number) => *number == 0,
-            Value::Bytes(bytes) => bytes.is_empty() && !matches!(kind, FieldKind::Message(_)),
-        }
+fn is_default(kind: &FieldKind, value: &FieldValue<'_>) -> bool {
+    match value {
+        FieldValue::Varint(number) => *number == 0,
+        FieldValue::Bytes(bytes) => bytes.is_empty() && !matches!(kind, FieldKind::Message(_)),
+        FieldValue::Other => false,
     }
 }
 
 fn write_message(
     message: &MessageType,
-    mut encoded: &[u8],
+    encoded: &[u8],
     out: &mut Vec<u8>,
     depth_left: usize,
 ) -> Result<(), EncodeError> {
@@ -75,9 +53,8 @@ fn write_message(
     let begin = out.len();
     // The number of the field whose list is open. The elements of a list follow one another.
     let mut open_list = None;
-    while !encoded.is_empty() {
-        let (number, wire_type) = decode_key(&mut encoded)?;
-        let value = Value::take(wire_type, &mut encoded)?;
+    for field in Fields::new(encoded) {
+        let (number, value) = field.map_err(|_| EncodeError::Malformed)?;
         let Some(field) = message.field(number) else {
             continue;
         };
@@ -85,7 +62,7 @@ fn write_message(
             out.push(b',');
         } else {
             let may_be_left_out = !field.is_repeated && field.oneof.is_none();
-            if may_be_left_out && value.is_default(&field.kind) {
+            if may_be_left_out && is_default(&field.kind, &value) {
                 continue;
             }
             if open_list.take().is_some() {
@@ -113,27 +90,27 @@ fn write_message(
 
 fn write_value(
     kind: &FieldKind,
-    value: &Value<'_>,
+    value: &FieldValue<'_>,
     out: &mut Vec<u8>,
     depth_left: usize,
 ) -> Result<(), EncodeError> {
     match (kind, value) {
-        (FieldKind::Bool, Value::Varint(number)) => write_plain(&(*number != 0), out),
-        (FieldKind::Uint32, Value::Varint(number)) => write_plain(number, out),
-        (FieldKind::Int64, Value::Varint(number)) => write_quoted(&number.cast_signed(), out),
-        (FieldKind::Uint64, Value::Varint(number)) => write_quoted(number, out),
-        (FieldKind::Enum(values), Value::Varint(number)) => {
+        (FieldKind::Bool, FieldValue::Varint(number)) => write_plain(&(*number != 0), out),
+        (FieldKind::Uint32, FieldValue::Varint(number)) => write_plain(number, out),
+        (FieldKind::Int64, FieldValue::Varint(number)) => write_quoted(&number.cast_signed(), out),
+        (FieldKind::Uint64, FieldValue::Varint(number)) => write_quoted(number, out),
+        (FieldKind::Enum(values), FieldValue::Varint(number)) => {
             let number = *number as i32;
             match values.name(number) {
                 Some(name) => write_plain(name, out),
                 None => write_plain(&number, out),
             }
         }
-        (FieldKind::String, Value::Bytes(text)) => {
+        (FieldKind::String, FieldValue::Bytes(text)) => {
             write_plain(&String::from_utf8_lossy(text), out);
         }
-        (FieldKind::Bytes, Value::Bytes(bytes)) => write_base64(bytes, out),
-        (FieldKind::Message(message), Value::Bytes(encoded)) => {
+        (FieldKind::Bytes, FieldValue::Bytes(bytes)) => write_base64(bytes, out),
+        (FieldKind::Message(message), FieldValue::Bytes(encoded)) => {
             return write_message(message, encoded, out, depth_left);
         }
         _ => return Err(EncodeError::Malformed),

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ferrod_proto::internal::{FieldValue, Fields, MalformedField};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Limit of messages, entries and proposals in an envelope. A sender fills an envelope with up to
@@ -23,6 +24,12 @@ pub(crate) enum EnvelopeError {
     Malformed,
     #[error("more than {ITEMS_MAX} messages and entries in one envelope")]
     TooMany,
+}
+
+impl From<MalformedField> for EnvelopeError {
+    fn from(_: MalformedField) -> EnvelopeError {
+        EnvelopeError::Malformed
+    }
 }
 
 /// The memory for received messages of one peer on one lane.
@@ -67,11 +74,11 @@ impl Inbox {
 /// Counts messages, entries and proposals in encoded `ferrod.peer.v1.Messages`.
 fn items(messages: &[u8]) -> Result<usize, EnvelopeError> {
     // Fields of `Messages`, of `Message` (append and propose), and of these two.
-    const MESSAGE: u64 = 1;
-    const APPEND: u64 = 2;
-    const PROPOSE: u64 = 12;
-    const ENTRY: u64 = 4;
-    const PROPOSAL: u64 = 3;
+    const MESSAGE: u32 = 1;
+    const APPEND: u32 = 2;
+    const PROPOSE: u32 = 12;
+    const ENTRY: u32 = 4;
+    const PROPOSAL: u32 = 3;
     let mut count = 0;
     let mut add = |items: usize| {
         count += items;
@@ -79,101 +86,21 @@ fn items(messages: &[u8]) -> Result<usize, EnvelopeError> {
             .then_some(())
             .ok_or(EnvelopeError::TooMany)
     };
-    for message in Fields(messages).of(MESSAGE) {
+    for message in Fields::new(messages).repeated(MESSAGE) {
         add(1)?;
-        for body in Fields(message?) {
-            let item = match body?.0 {
-                APPEND => ENTRY,
-                PROPOSE => PROPOSAL,
+        for field in Fields::new(message?) {
+            let (body, item) = match field? {
+                (APPEND, FieldValue::Bytes(body)) => (body, ENTRY),
+                (PROPOSE, FieldValue::Bytes(body)) => (body, PROPOSAL),
                 _ => continue,
             };
-            for item in Fields(body?.1).of(item) {
+            for item in Fields::new(body).repeated(item) {
                 item?;
                 add(1)?;
             }
         }
     }
     Ok(count)
-}
-
-/// Counts the fields with this number in an encoded message; `None` if it is malformed.
-pub(crate) fn count_fields(message: &[u8], number: u64) -> Option<usize> {
-    let mut fields = Fields(message).of(number);
-    fields.try_fold(0, |count, field| field.ok().map(|_| count + 1))
-}
-
-/// The fields of an encoded message: the number of each, and the content if it is length-delimited.
-struct Fields<'a>(&'a [u8]);
-
-type EncodedField<'a> = Result<(u64, &'a [u8]), EnvelopeError>;
-
-impl<'a> Fields<'a> {
-    /// The contents of the fields with this number.
-    fn of(self, number: u64) -> impl Iterator<Item = Result<&'a [u8], EnvelopeError>> {
-        self.filter_map(move |field| match field {
-            Ok((found, content)) => (found == number).then_some(Ok(content)),
-            Err(error) => Some(Err(error)),
-        })
-    }
-
-    fn take(&mut self, len: usize) -> Option<&'a [u8]> {
-        let (taken, rest) = self.0.split_at_checked(len)?;
-        self.0 = rest;
-        Some(taken)
-    }
-
-    fn varint(&mut self) -> Option<u64> {
-        let mut number = 0;
-        for shift in (0..64).step_by(7) {
-            let byte = *self.take(1)?.first()?;
-            number |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Some(number);
-            }
-        }
-        None
-    }
-
-    fn field(&mut self) -> Option<(u64, &'a [u8])> {
-        let key = self.varint()?;
-        let content = match key & 7 {
-            0 => {
-                self.varint()?;
-                &[]
-            }
-            1 => {
-                self.take(8)?;
-                &[]
-            }
-            2 => {
-                let len = self.varint()?;
-                self.take(usize::try_from(len).ok()?)?
-            }
-            5 => {
-                self.take(4)?;
-                &[]
-            }
-            // The messages have no groups.
-            _ => return None,
-        };
-        Some((key >> 3, content))
-    }
-}
-
-impl<'a> Iterator for Fields<'a> {
-    type Item = EncodedField<'a>;
-
-    fn next(&mut self) -> Option<EncodedField<'a>> {
-        if self.0.is_empty() {
-            return None;
-        }
-        let field = self.field();
-        if field.is_none() {
-            // The rest cannot be parsed.
-            self.0 = &[];
-        }
-        Some(field.ok_or(EnvelopeError::Malformed))
-    }
 }
 
 #[cfg(test)]

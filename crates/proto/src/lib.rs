@@ -15,12 +15,19 @@
 //! ```
 
 mod error;
+mod fields;
 pub mod nested;
 pub mod schema;
 mod secrets;
 pub mod summary;
 
 pub use error::{ApiError, Code};
+
+/// What only connects the crates of ferrod. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::fields::{FieldValue, Fields, MalformedField};
+}
 
 macro_rules! packages {
     ($($(#[$doc:meta])* $name:ident = $file:literal;)*) => {

@@ -6,9 +6,9 @@
 use std::fmt::Write;
 
 use prost::Message;
-use prost::encoding::{WireType, decode_key, decode_varint};
 
 use crate::etcdserverpb::RequestHeader;
+use crate::fields::{FieldValue, Fields};
 use crate::schema::{FieldKind, METHODS, MessageField, MessageType};
 
 /// No field begins after so many bytes. This also limits how deep messages are followed.
@@ -62,10 +62,9 @@ pub fn of_request(path: &str, request: &[u8]) -> String {
 /// Describes the payload of a log entry: its id and user, and its request if that changes keys,
 /// leases, alarms, users or roles.
 #[must_use]
-pub fn of_entry(mut payload: &[u8]) -> String {
+pub fn of_entry(payload: &[u8]) -> String {
     let (mut header, mut request) = (RequestHeader::default(), String::new());
-    while let Some((number, value)) = next_field(&mut payload) {
-        let Value::Bytes(bytes) = value else { continue };
+    for (number, bytes) in Fields::new(payload).delimited() {
         if number == ENTRY_HEADER {
             header = RequestHeader::decode(bytes).unwrap_or_default();
         } else if let Some((_, name, method)) = ENTRY_FIELDS.iter().find(|field| field.0 == number)
@@ -81,28 +80,8 @@ pub fn of_entry(mut payload: &[u8]) -> String {
     text + ">" + &request
 }
 
-/// The value of a field in an encoded message.
-enum Value<'m> {
-    Number(u64),
-    Bytes(&'m [u8]),
-}
-
-/// Takes the next field; `None` at the end, or if it has no type of etcd's API.
-fn next_field<'m>(message: &mut &'m [u8]) -> Option<(u32, Value<'m>)> {
-    let (number, wire_type) = decode_key(message).ok()?;
-    let value = decode_varint(message).ok()?;
-    match wire_type {
-        WireType::Varint => Some((number, Value::Number(value))),
-        WireType::LengthDelimited => {
-            let bytes = message.split_off(..usize::try_from(value).ok()?)?;
-            Some((number, Value::Bytes(bytes)))
-        }
-        _ => None,
-    }
-}
-
-fn write_message(text: &mut String, message: &MessageType, mut encoded: &[u8]) {
-    while let Some((number, value)) = next_field(&mut encoded) {
+fn write_message(text: &mut String, message: &MessageType, encoded: &[u8]) {
+    for (number, value) in Fields::new(encoded).map_while(Result::ok) {
         if text.len() > TEXT_BYTES_MAX {
             return text.push('…');
         }
@@ -112,26 +91,30 @@ fn write_message(text: &mut String, message: &MessageType, mut encoded: &[u8]) {
     }
 }
 
-fn write_field(text: &mut String, field: &MessageField, value: &Value<'_>) {
+fn write_field(text: &mut String, field: &MessageField, value: &FieldValue<'_>) {
     let name = field.name;
     let shown = match (&field.kind, value) {
-        (FieldKind::Message(message), Value::Bytes(encoded)) => {
+        (FieldKind::Message(message), FieldValue::Bytes(encoded)) => {
             write!(text, "{name}:<").expect("a String takes any text");
             write_message(text, message, encoded);
             return text.push_str("> ");
         }
-        (_, Value::Bytes(bytes)) if SHOWN.contains(&name) => return write_text(text, name, bytes),
-        (_, Value::Bytes(bytes)) if name == "value" => format!("value_size:{} ", bytes.len()),
-        (FieldKind::Bool, Value::Number(number)) => format!("{name}:{} ", *number != 0),
-        (FieldKind::Int64, Value::Number(number)) => format!("{name}:{} ", number.cast_signed()),
-        (FieldKind::Enum(values), Value::Number(number)) => {
+        (_, FieldValue::Bytes(bytes)) if SHOWN.contains(&name) => {
+            return write_text(text, name, bytes);
+        }
+        (_, FieldValue::Bytes(bytes)) if name == "value" => format!("value_size:{} ", bytes.len()),
+        (FieldKind::Bool, FieldValue::Varint(number)) => format!("{name}:{} ", *number != 0),
+        (FieldKind::Int64, FieldValue::Varint(number)) => {
+            format!("{name}:{} ", number.cast_signed())
+        }
+        (FieldKind::Enum(values), FieldValue::Varint(number)) => {
             let known = i32::try_from(*number)
                 .ok()
                 .and_then(|number| values.name(number));
             format!("{name}:{} ", known.unwrap_or("?"))
         }
-        (_, Value::Number(number)) => format!("{name}:{number} "),
-        (_, Value::Bytes(_)) => return,
+        (_, FieldValue::Varint(number)) => format!("{name}:{number} "),
+        (_, FieldValue::Bytes(_) | FieldValue::Other) => return,
     };
     text.push_str(&shown);
 }

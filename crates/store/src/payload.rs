@@ -7,8 +7,8 @@ use bytes::Bytes;
 use ferrod_lease::LeaseId;
 use ferrod_proto::etcdserverpb::InternalRaftRequest;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
+use ferrod_proto::internal::Fields;
 use ferrod_proto::nested::{decode_entry, has_unknown_request};
-use prost::encoding::{DecodeContext, decode_key, skip_field};
 
 use crate::{Error, names};
 
@@ -33,14 +33,9 @@ pub(crate) fn decode(payload: &Bytes) -> Result<InternalRaftRequest, Error> {
 pub fn granted_or_revoked(payload: &Bytes) -> Option<LeaseId> {
     const GRANT: u32 = 8;
     const REVOKE: u32 = 9;
-    let mut rest = &payload[..];
-    while let Ok((tag, wire_type)) = decode_key(&mut rest)
-        && ![GRANT, REVOKE].contains(&tag)
-        && skip_field(wire_type, tag, &mut rest, DecodeContext::default()).is_ok()
-    {
-        if rest.is_empty() {
-            return None;
-        }
+    // The lenient decoder may find a request behind a malformed field.
+    if !Fields::new(payload).any(|field| matches!(field, Ok((GRANT | REVOKE, _)) | Err(_))) {
+        return None;
     }
     match decode(payload).ok()?.request? {
         Request::LeaseGrant(grant) => Some(LeaseId(grant.id)),

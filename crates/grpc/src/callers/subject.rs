@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use ferrod_metrics::Rpc;
-use prost::encoding::{WireType, decode_key, decode_varint};
+use ferrod_proto::internal::Fields;
 
 /// A prefix ends at this slash, or at an earlier one if there is none within the limit.
 const SLASHES_MAX: usize = 3;
@@ -45,21 +45,11 @@ impl Subject<'_> {
 }
 
 /// The fields of bytes with one of these numbers, up to the first invalid field.
-fn fields(mut message: &[u8], numbers: RangeInclusive<u32>) -> impl Iterator<Item = (u32, &[u8])> {
-    let all = std::iter::from_fn(move || {
-        // Checked first, because an error of prost allocates.
-        message.first()?;
-        let (number, kind) = decode_key(&mut message).ok()?;
-        let value = decode_varint(&mut message).ok()?;
-        Some(match kind {
-            WireType::LengthDelimited => {
-                Some((number, message.split_off(..value.try_into().ok()?)?))
-            }
-            _ => None,
-        })
-    });
-    all.take(FIELDS_MAX)
-        .flatten()
+fn fields(message: &[u8], numbers: RangeInclusive<u32>) -> impl Iterator<Item = (u32, &[u8])> {
+    Fields::new(message)
+        .take(FIELDS_MAX)
+        .map_while(Result::ok)
+        .filter_map(|(number, value)| Some((number, value.bytes()?)))
         .filter(move |(number, _)| numbers.contains(number))
 }
 

@@ -9,9 +9,9 @@ use bytes::Bytes;
 use ferrod_framing::PREFIX_BYTES;
 use ferrod_metrics::{GrpcCode, Rpc, RunningCall};
 use ferrod_proto::etcdserverpb::ResponseHeader;
+use ferrod_proto::internal::Fields;
 use http::HeaderMap;
 use prost::Message;
-use prost::encoding::{WireType, decode_key, decode_varint};
 use tonic::{Code, Status};
 
 use super::status;
@@ -127,10 +127,8 @@ impl Drop for CallRecord {
 
 /// The revision in the header of a response. Every response of etcd's API begins with its header.
 fn revision_in(message: &[u8]) -> Option<i64> {
-    let mut fields = message.get(PREFIX_BYTES..)?;
-    let is_header = decode_key(&mut fields).ok()? == (1, WireType::LengthDelimited);
-    let len = usize::try_from(decode_varint(&mut fields).ok()?).ok()?;
-    let header = fields.get(..len).filter(|_| is_header)?;
+    let (number, value) = Fields::new(message.get(PREFIX_BYTES..)?).next()?.ok()?;
+    let header = value.bytes().filter(|_| number == 1)?;
     Some(ResponseHeader::decode(header).ok()?.revision)
 }
 

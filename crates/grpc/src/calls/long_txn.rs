@@ -3,8 +3,8 @@
 
 use ferrod_env::steps::{self, Work};
 use ferrod_proto::ApiError;
+use ferrod_proto::internal::Fields;
 use ferrod_proto::nested::TXN_DEPTH_MAX;
-use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use tonic::Status;
 
 use super::dispatch::Call;
@@ -46,29 +46,19 @@ fn count(txn: &[u8], depth_left: usize) -> usize {
         return 0;
     };
     let within = |operation| {
-        let nested = messages(operation).filter(|(number, _)| *number == NESTED);
+        let nested = Fields::new(operation)
+            .delimited()
+            .filter(|(number, _)| *number == NESTED);
         nested.map(|(_, txn)| count(txn, depth_left)).sum::<usize>()
     };
-    let elements = messages(txn).map(|(number, element)| match number {
-        COMPARE => 1,
-        SUCCESS | FAILURE => 1 + within(element),
-        _ => 0,
-    });
+    let elements = Fields::new(txn)
+        .delimited()
+        .map(|(number, element)| match number {
+            COMPARE => 1,
+            SUCCESS | FAILURE => 1 + within(element),
+            _ => 0,
+        });
     elements.sum()
-}
-
-/// The fields that can be messages, with their numbers, up to the first invalid one.
-fn messages(mut message: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {
-    std::iter::from_fn(move || {
-        loop {
-            let (number, wire_type) = decode_key(&mut message).ok()?;
-            if wire_type == WireType::LengthDelimited {
-                let len = usize::try_from(decode_varint(&mut message).ok()?).ok()?;
-                return Some((number, message.split_off(..len)?));
-            }
-            skip_field(wire_type, number, &mut message, DecodeContext::default()).ok()?;
-        }
-    })
 }
 
 #[cfg(test)]

@@ -22,6 +22,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use bytes::{Buf as _, Bytes};
+use ferrod_proto::internal::{FieldValue, Fields};
 use ferrod_raftlog::{Entry, EntryKind, HardState, Identity, LogIndex, MemberId, Term};
 use prost::{DecodeError, Message};
 
@@ -319,14 +320,16 @@ impl Records {
 }
 
 /// Reads a record whose length is not known.
-fn checksum_and_data(mut bytes: &[u8]) -> Option<(u32, &[u8])> {
-    let mut number = |key: u8| {
-        bytes = bytes.strip_prefix(&[key])?;
-        prost::encoding::decode_varint(&mut bytes).ok()
+fn checksum_and_data(bytes: &[u8]) -> Option<(u32, &[u8])> {
+    let mut fields = Fields::new(bytes).map_while(Result::ok);
+    let [
+        (1, FieldValue::Varint(_)),
+        (2, FieldValue::Varint(checksum)),
+        (3, FieldValue::Bytes(data)),
+    ] = [fields.next()?, fields.next()?, fields.next()?]
+    else {
+        return None;
     };
-    // The keys of protobuf for the three fields.
-    let (_kind, checksum, length) = (number(0x08)?, number(0x10)?, number(0x1a)?);
-    let data = bytes.get(..usize::try_from(length).ok()?)?;
     Some((u32::try_from(checksum).ok()?, data))
 }
 

@@ -8,9 +8,10 @@ use ferrod_node::{
     ConfState, Entry, EntryKind, Forward, LogIndex, MemberId, PeerBody, PeerMessage, SnapshotMeta,
     Term,
 };
+use ferrod_proto::internal::Fields;
 use prost::Message as _;
 
-use crate::inbox::{ITEMS_MAX, count_fields};
+use crate::inbox::ITEMS_MAX;
 
 const PROPOSAL: i32 = 2;
 const APPEND: i32 = 3;
@@ -27,7 +28,7 @@ const PRE_VOTE: i32 = 17;
 const PRE_VOTE_RESPONSE: i32 = 18;
 
 /// The number of the field with the entries.
-const ENTRIES: u64 = 7;
+const ENTRIES: u32 = 7;
 
 /// The context of a request for a vote, if the leader has asked for the election.
 const TRANSFER: &[u8] = b"CampaignTransfer";
@@ -132,8 +133,7 @@ struct Conf {
 impl Message {
     /// Decodes a message, if it has not too many entries.
     pub(super) fn read(bytes: Bytes) -> Result<Message, EtcdMessageError> {
-        let entries = count_fields(&bytes, ENTRIES).ok_or(EtcdMessageError::Malformed)?;
-        if entries > ITEMS_MAX {
+        if Fields::new(&bytes).repeated(ENTRIES).count() > ITEMS_MAX {
             return Err(EtcdMessageError::TooMany);
         }
         Message::decode(bytes).map_err(|_| EtcdMessageError::Malformed)
