@@ -15,6 +15,7 @@
 //! ```
 
 mod error;
+mod etcd_raft;
 mod fields;
 pub mod nested;
 pub mod schema;
@@ -26,6 +27,7 @@ pub use error::{ApiError, Code};
 /// What only connects the crates of ferrod. Any release may change it.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::etcd_raft::{RaftConf, RaftEntry, RaftMetadata, RaftSnapshot};
     pub use crate::fields::{FieldValue, Fields, MalformedField};
 }
 

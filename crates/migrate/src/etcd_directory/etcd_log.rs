@@ -22,11 +22,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use bytes::{Buf as _, Bytes};
-use ferrod_proto::internal::{FieldValue, Fields};
+use ferrod_proto::internal::{FieldValue, Fields, RaftConf, RaftEntry};
 use ferrod_raftlog::{Entry, EntryKind, HardState, Identity, LogIndex, MemberId, Term};
 use prost::{DecodeError, Message};
 
-use super::snap_file::RaftConf;
 use crate::Error;
 
 /// The part of a log that begins with a certain entry.
@@ -65,18 +64,6 @@ struct Metadata {
     member: u64,
     #[prost(uint64, required, tag = "2")]
     cluster: u64,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct RaftEntry {
-    #[prost(int32, required, tag = "1")]
-    kind: i32,
-    #[prost(uint64, required, tag = "2")]
-    term: u64,
-    #[prost(uint64, required, tag = "3")]
-    index: u64,
-    #[prost(bytes = "bytes", tag = "4")]
-    data: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -11,12 +11,13 @@ use std::path::Path;
 
 use bytes::Bytes;
 use ferrod_mvcc::Bucket;
+use ferrod_proto::internal::RaftConf;
 use ferrod_raftlog::{ConfChangeKind, ConfState, Entry, LogIndex, MemberId};
 use ferrod_snapshot::EtcdDatabase;
 use ferrod_store::{Member, MinorVersion, StoredConfState};
 use serde::{Deserialize, Serialize};
 
-use super::snap_file::{RaftConf, last_snapshot};
+use super::snap_file::last_snapshot;
 use super::{RESTART, etcd_log};
 use crate::Error;
 
@@ -82,10 +83,9 @@ fn correct(
     wal_dir: &Path,
 ) -> Result<(), Error> {
     let applied = LogIndex(database.applied().0);
-    let snapshot = last_snapshot(snap_dir, applied)?;
-    let snapshot = snapshot.metadata.unwrap_or_default();
+    let snapshot = last_snapshot(snap_dir, applied)?.metadata;
     let from = LogIndex(snapshot.index);
-    let mut counted = Counted::new(snapshot.conf.unwrap_or_default());
+    let mut counted = Counted::new(snapshot.conf);
     let initial: Vec<u64> = counted.is_learner.keys().copied().collect();
     for (index, change) in etcd_log::select(wal_dir, [from, applied], Change::of)? {
         if index <= applied {

@@ -59,7 +59,7 @@ impl V2Keys {
         }
         let (applied, term) = database.applied();
         let snapshot = snap_file::last_snapshot(snap_dir, LogIndex(applied))?;
-        let from = LogIndex(snapshot.metadata.unwrap_or_default().index);
+        let from = LogIndex(snapshot.metadata.index);
         let entries = etcd_log::select(wal_dir, [from, LogIndex(applied)], V2Entry::of)?;
         for entry in &mut log.entries {
             if matches!(V2Entry::of(entry), Some(V2Entry::Request(_))) {

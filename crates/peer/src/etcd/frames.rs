@@ -11,9 +11,10 @@
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use ferrod_node::{MemberId, PeerMessage};
+use ferrod_proto::internal::RaftEntry;
 use prost::Message as _;
 
-use super::message::{EtcdMessageError, Message, WireEntry};
+use super::message::{EtcdMessageError, Message};
 use crate::inbox::ITEMS_MAX;
 use crate::lane::Lane;
 
@@ -88,7 +89,7 @@ pub struct FrameDecoder {
 #[derive(Debug)]
 struct Continued {
     count: usize,
-    entries: Vec<WireEntry>,
+    entries: Vec<RaftEntry>,
     bytes: usize,
 }
 
@@ -182,7 +183,7 @@ impl FrameDecoder {
             && let Some(bytes) = self.take_sized(0, append.bytes)?
         {
             append.bytes += bytes.len();
-            let entry = WireEntry::decode(bytes).map_err(|_| EtcdMessageError::Malformed)?;
+            let entry = RaftEntry::decode(bytes).map_err(|_| EtcdMessageError::Malformed)?;
             append.entries.push(entry);
         }
         let commit = self.number_at(0);

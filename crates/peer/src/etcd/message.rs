@@ -8,7 +8,7 @@ use ferrod_node::{
     ConfState, Entry, EntryKind, Forward, LogIndex, MemberId, PeerBody, PeerMessage, SnapshotMeta,
     Term,
 };
-use ferrod_proto::internal::Fields;
+use ferrod_proto::internal::{Fields, RaftConf, RaftEntry, RaftMetadata, RaftSnapshot};
 use prost::Message as _;
 
 use crate::inbox::ITEMS_MAX;
@@ -76,58 +76,17 @@ pub(super) struct Message {
     #[prost(uint64, required, tag = "6")]
     index: u64,
     #[prost(message, repeated, tag = "7")]
-    entries: Vec<WireEntry>,
+    entries: Vec<RaftEntry>,
     #[prost(uint64, required, tag = "8")]
     commit: u64,
     #[prost(message, optional, tag = "9")]
-    snapshot: Option<Snapshot>,
+    snapshot: Option<RaftSnapshot>,
     #[prost(bool, required, tag = "10")]
     reject: bool,
     #[prost(uint64, required, tag = "11")]
     reject_hint: u64,
     #[prost(bytes = "bytes", tag = "12")]
     context: Bytes,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct WireEntry {
-    #[prost(int32, required, tag = "1")]
-    kind: i32,
-    #[prost(uint64, required, tag = "2")]
-    term: u64,
-    #[prost(uint64, required, tag = "3")]
-    index: u64,
-    #[prost(bytes = "bytes", tag = "4")]
-    data: Bytes,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct Snapshot {
-    #[prost(bytes = "bytes", tag = "1")]
-    data: Bytes,
-    /// An encoded [`Metadata`], which is only decoded if it is short.
-    #[prost(bytes = "bytes", tag = "2")]
-    metadata: Bytes,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct Metadata {
-    #[prost(message, required, tag = "1")]
-    conf: Conf,
-    #[prost(uint64, required, tag = "2")]
-    index: u64,
-    #[prost(uint64, required, tag = "3")]
-    term: u64,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct Conf {
-    #[prost(uint64, repeated, packed = "false", tag = "1")]
-    voters: Vec<u64>,
-    #[prost(uint64, repeated, packed = "false", tag = "2")]
-    learners: Vec<u64>,
-    #[prost(bool, required, tag = "5")]
-    auto_leave: bool,
 }
 
 impl Message {
@@ -151,7 +110,7 @@ impl Message {
     pub(super) fn continued(
         (from, to): (MemberId, MemberId),
         (term, index): (u64, u64),
-        entries: Vec<WireEntry>,
+        entries: Vec<RaftEntry>,
         commit: u64,
     ) -> Message {
         Message {
@@ -213,7 +172,7 @@ impl Message {
                 prev_term: log_term,
                 commit,
                 entries: (self.entries.into_iter())
-                    .map(WireEntry::into_entry)
+                    .map(received_entry)
                     .collect::<Result<_, _>>()?,
             },
             APPEND_RESPONSE if self.reject => PeerBody::Rejected {
@@ -269,7 +228,7 @@ impl Message {
     /// Converts an outgoing message, which becomes one for each of its proposals.
     pub(super) fn push_sent(message: PeerMessage, sent: &mut Vec<Message>) {
         let mut wire = Message::between(&message);
-        let one_entry = |kind, data| vec![WireEntry::new(kind, data)];
+        let one_entry = |kind, data| vec![proposed_entry(kind, data)];
         wire.kind = match message.body {
             PeerBody::Snapshot(_) => return,
             // It may be sent again, which an etcd would not notice.
@@ -289,7 +248,7 @@ impl Message {
                 entries,
             } => {
                 (wire.index, wire.log_term, wire.commit) = (prev_index.0, prev_term.0, commit.0);
-                wire.entries = entries.into_iter().map(WireEntry::of).collect();
+                wire.entries = entries.into_iter().map(sent_entry).collect();
                 APPEND
             }
             PeerBody::Accepted { index, .. } => {
@@ -356,31 +315,30 @@ impl Message {
     }
 }
 
-impl WireEntry {
-    fn new(kind: EntryKind, data: Bytes) -> WireEntry {
-        WireEntry {
-            kind: i32::from(kind == EntryKind::ConfChange),
-            data,
-            ..WireEntry::default()
-        }
+/// An entry that has no place in the log.
+fn proposed_entry(kind: EntryKind, data: Bytes) -> RaftEntry {
+    RaftEntry {
+        kind: i32::from(kind == EntryKind::ConfChange),
+        data,
+        ..RaftEntry::default()
     }
+}
 
-    fn of(entry: Entry) -> WireEntry {
-        WireEntry {
-            term: entry.term.0,
-            index: entry.index.0,
-            ..WireEntry::new(entry.kind, entry.payload)
-        }
+fn sent_entry(entry: Entry) -> RaftEntry {
+    RaftEntry {
+        term: entry.term.0,
+        index: entry.index.0,
+        ..proposed_entry(entry.kind, entry.payload)
     }
+}
 
-    fn into_entry(self) -> Result<Entry, EtcdMessageError> {
-        Ok(Entry {
-            index: LogIndex(self.index),
-            term: Term(self.term),
-            kind: entry_kind(self.kind)?,
-            payload: self.data,
-        })
-    }
+fn received_entry(entry: RaftEntry) -> Result<Entry, EtcdMessageError> {
+    Ok(Entry {
+        index: LogIndex(entry.index),
+        term: Term(entry.term),
+        kind: entry_kind(entry.kind)?,
+        payload: entry.data,
+    })
 }
 
 fn entry_kind(kind: i32) -> Result<EntryKind, EtcdMessageError> {
@@ -394,11 +352,11 @@ fn entry_kind(kind: i32) -> Result<EntryKind, EtcdMessageError> {
 /// Encodes the message that precedes the file of a snapshot. `data` is the JSON of the v2 store.
 pub(crate) fn encode_snapshot(message: &PeerMessage, state: &SnapshotMeta, data: Bytes) -> Vec<u8> {
     let ids = |members: &[MemberId]| members.iter().map(|member| member.0).collect();
-    let metadata = Metadata {
-        conf: Conf {
+    let metadata = RaftMetadata {
+        conf: RaftConf {
             voters: ids(&state.conf.voters),
             learners: ids(&state.conf.learners),
-            auto_leave: false,
+            auto_leave: Some(false),
         },
         index: state.index.0,
         term: state.term.0,
@@ -406,7 +364,10 @@ pub(crate) fn encode_snapshot(message: &PeerMessage, state: &SnapshotMeta, data:
     let metadata = metadata.encode_to_vec().into();
     let message = Message {
         kind: SNAPSHOT,
-        snapshot: Some(Snapshot { data, metadata }),
+        snapshot: Some(RaftSnapshot {
+            store: data,
+            metadata,
+        }),
         ..Message::between(message)
     };
     message.encode_to_vec()
@@ -426,7 +387,7 @@ pub(crate) fn decode_snapshot(
         .filter(|snapshot| {
             message.kind == SNAPSHOT && snapshot.metadata.len() <= METADATA_BYTES_MAX
         })
-        .and_then(|snapshot| Metadata::decode(snapshot.metadata).ok())
+        .and_then(|snapshot| RaftMetadata::decode(snapshot.metadata).ok())
         .ok_or(EtcdMessageError::Malformed)?;
     let ids = |members: Vec<u64>| members.into_iter().map(MemberId).collect();
     let state = SnapshotMeta {

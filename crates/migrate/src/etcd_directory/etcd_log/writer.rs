@@ -9,6 +9,7 @@ use super::{
     CHECKSUM, ENTRY, HARD_STATE, METADATA, Metadata, RaftEntry, RaftState, Record, SNAPSHOT,
     Snapshot,
 };
+use crate::etcd_directory::snap_file::raft_conf;
 
 /// The name of the only file.
 pub(in crate::etcd_directory) const FILE_NAME: &str = "0000000000000000-0000000000000000.wal";
@@ -29,7 +30,7 @@ pub(in crate::etcd_directory) fn write(
     let received = Snapshot {
         index: snapshot.index.0,
         term: snapshot.term.0,
-        conf: Some((&snapshot.conf).into()),
+        conf: Some(raft_conf(&snapshot.conf)),
     };
     writer.add(SNAPSHOT, &received)?;
     for entry in entries {

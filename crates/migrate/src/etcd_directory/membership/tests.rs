@@ -93,6 +93,7 @@ fn before_3_7_the_members_are_those_that_raft_counted() {
     let conf = RaftConf {
         voters: vec![1, 2, 6],
         learners: vec![3],
+        auto_leave: None,
     };
     write_snapshot(dir.path(), 4, conf);
     fs::write(
@@ -154,6 +155,7 @@ fn members_that_cannot_be_found_out_are_refused() {
     let conf = RaftConf {
         voters: vec![1],
         learners: vec![],
+        auto_leave: None,
     };
     write_snapshot(dir.path(), 3, conf);
     let refused = settled(&mut database, &dir).unwrap_err();
