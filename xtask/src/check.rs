@@ -26,8 +26,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     shell::run(test.args(changed.iter().map(|name| format!("--package={name}"))))
 }
 
-/// Checks that need no compiler: format, dependencies between crates, shell scripts,
-/// leftovers.
+/// Checks that need no compiler: format, dependencies between crates, shell scripts, links.
 ///
 /// # Errors
 /// The first error.

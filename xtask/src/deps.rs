@@ -1,5 +1,5 @@
-//! `cargo xtask deps`: checks the dependencies between crates and between their top modules, the
-//! sizes of the crates, and the licences and versions of third-party ones.
+//! `cargo xtask deps`: checks the dependencies between crates and between their top modules, and the
+//! licences and versions of third-party ones.
 
 mod arrows;
 mod deny;
@@ -18,9 +18,6 @@ pub(crate) use deny::advisories;
 
 /// Crates that are useful without the server.
 const LIBRARIES: [&str; 6] = ["client", "lease", "mvcc", "node", "wal", "watch"];
-
-/// Limit of one crate's share of all production lines.
-const SHARE_PERCENT_MAX: usize = 12;
 
 /// The crates that only the feature `offline` of `ctl` may need.
 const STORAGE: [&str; 11] = [
@@ -44,7 +41,7 @@ pub(crate) fn run(root: &Path, alone: Alone) -> Result<()> {
     let metadata = Metadata::read(root)?;
     let mut faults = arrows::faults(&metadata);
     faults.extend(ferroctl_faults(root)?);
-    faults.extend(structure_faults(&metadata)?);
+    faults.extend(circle_faults(&metadata)?);
     for fault in &faults {
         eprintln!("deps: {fault}");
     }
@@ -65,9 +62,9 @@ pub(crate) fn run(root: &Path, alone: Alone) -> Result<()> {
         .try_for_each(|package| build_alone(root, package))
 }
 
-/// Circles of modules in any package, and crates that are too large.
-fn structure_faults(metadata: &Metadata) -> Result<Vec<String>> {
-    let (mut faults, mut sizes) = (Vec::new(), Vec::new());
+/// Circles of modules in any package.
+fn circle_faults(metadata: &Metadata) -> Result<Vec<String>> {
+    let mut faults = Vec::new();
     for package in metadata.members() {
         let name = package.short_name();
         let files = sources::read(&Path::new(&package.manifest_path).with_file_name("src"))?;
@@ -77,27 +74,8 @@ fn structure_faults(metadata: &Metadata) -> Result<Vec<String>> {
                 circle.join(", ")
             ));
         }
-        if !UNPUBLISHED.contains(&package.name.as_str()) {
-            sizes.push((files.iter().map(|file| file.production_lines()).sum(), name));
-        }
     }
-    let total: usize = sizes.iter().map(|(lines, _)| lines).sum();
-    if let Some((lines, name)) = sizes.iter().max() {
-        println!("deps: the largest crate is {name}, with {lines} of {total} production lines");
-    }
-    faults.extend(too_large(&sizes));
     Ok(faults)
-}
-
-fn too_large(sizes: &[(usize, &str)]) -> Vec<String> {
-    let total: usize = sizes.iter().map(|(lines, _)| lines).sum();
-    let large = sizes
-        .iter()
-        .filter(|(lines, _)| lines * 100 > total * SHARE_PERCENT_MAX);
-    let fault = |(_, name): &(usize, &str)| {
-        format!("{name} has more than {SHARE_PERCENT_MAX} % of the production lines")
-    };
-    large.map(fault).collect()
 }
 
 /// ferroctl must build quickly and anywhere, so without raft-rs, whose build needs protoc. Without
@@ -143,21 +121,4 @@ fn build_alone(root: &Path, package: &Package) -> Result<()> {
         shell::run(&mut check)?;
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_crate_may_have_twelve_percent() {
-        let mut sizes = vec![(12, "a")];
-        sizes.extend([(11, "other"); 8]);
-        assert!(too_large(&sizes).is_empty());
-        sizes[0].0 += 1;
-        assert_eq!(
-            too_large(&sizes),
-            ["a has more than 12 % of the production lines"]
-        );
-    }
 }

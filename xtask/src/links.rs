@@ -7,7 +7,10 @@ use anyhow::Result;
 /// The broken links in the pages at the root, in `docs/`, and in the crates.
 pub(crate) fn faults(root: &Path) -> Result<Vec<String>> {
     let mut folders = vec![root.to_owned(), root.join("docs")];
-    folders.extend(entries(&root.join("crates"))?);
+    for parent in ["crates", "docs"] {
+        let below = entries(&root.join(parent))?.into_iter();
+        folders.extend(below.filter(|path| path.is_dir()));
+    }
     let mut faults = Vec::new();
     for folder in folders {
         let files = entries(&folder)?.into_iter();
@@ -21,7 +24,7 @@ pub(crate) fn faults(root: &Path) -> Result<Vec<String>> {
     Ok(faults)
 }
 
-fn entries(folder: &Path) -> Result<Vec<PathBuf>> {
+pub(crate) fn entries(folder: &Path) -> Result<Vec<PathBuf>> {
     let entries = std::fs::read_dir(folder)?;
     entries.map(|entry| Ok(entry?.path())).collect()
 }

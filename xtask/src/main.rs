@@ -55,11 +55,11 @@ enum Command {
     },
     /// Quick checks while you work: rules, lints, and unit tests of changed crates
     Check,
-    /// Checks that need no compiler: format, dependencies between crates, leftovers
+    /// Checks that need no compiler: format, dependencies between crates, links
     Rules,
     /// Generates Rust code from `proto/`
     Codegen,
-    /// Checks dependencies between crates and modules, sizes of crates, licences and duplicate versions
+    /// Checks dependencies between crates and modules, licences and duplicate versions
     Deps {
         /// Also compile the crates that are useful without the server, each on its own
         #[arg(long)]
@@ -94,8 +94,7 @@ enum Command {
     },
     /// Checks that no fixture of a release and no line of its list was changed or removed
     Records,
-    /// Finds leftovers, missing docs, undocumented guarantees and broken links; long
-    /// files and functions are only reported
+    /// Finds undocumented guarantees and broken links
     Tidy,
     /// End-to-end tests with real processes, real etcd and other clients
     E2e {

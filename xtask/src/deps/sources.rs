@@ -12,19 +12,6 @@ pub(super) struct SourceFile {
     pub(super) text: String,
 }
 
-impl SourceFile {
-    /// Its lines without the tests, which are at the end of a file. Generated code does not count.
-    pub(super) fn production_lines(&self) -> usize {
-        if self.module.iter().any(|name| name == "generated") {
-            return 0;
-        }
-        let tests = self.text.find("#[cfg(test)]\nmod tests {");
-        self.text[..tests.unwrap_or(self.text.len())]
-            .lines()
-            .count()
-    }
-}
-
 /// Reads the files in the folder `src`. Those in `src/bin` are crates of their own.
 pub(super) fn read(src: &Path) -> Result<Vec<SourceFile>> {
     let mut files = Vec::new();
@@ -78,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tests_are_no_production_lines() {
+    fn modules_of_tests_are_left_out() {
         let src = tempfile::tempdir().unwrap();
         std::fs::create_dir_all(src.path().join("a/checks")).unwrap();
         for (path, text) in [
@@ -90,12 +77,8 @@ mod tests {
             std::fs::write(src.path().join(path), text).unwrap();
         }
         let files = read(src.path()).unwrap();
-        assert_eq!(
-            files
-                .iter()
-                .map(SourceFile::production_lines)
-                .sum::<usize>(),
-            4
-        );
+        let mut modules: Vec<_> = files.iter().map(|file| file.module.join("::")).collect();
+        modules.sort();
+        assert_eq!(modules, ["", "a"]);
     }
 }
