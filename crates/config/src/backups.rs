@@ -155,7 +155,7 @@ fn parse_schedule(options: &Options) -> Result<(Duration, BackupRetention), Star
     let interval = at_least("backup-interval", options.backup_interval, INTERVAL_MIN)?;
     let Some(keep) = parse_retention(&options.backup_keep) else {
         return refuse(format!(
-            "--backup-keep must be a number of files or a duration (set to {:?})",
+            "--backup-keep must be a number of files or a duration such as 720h (set to {:?})",
             options.backup_keep
         ));
     };
@@ -208,8 +208,9 @@ mod tests {
         let month = Duration::from_secs(30 * 24 * 3600);
         assert_eq!(keep("720h"), Ok(BackupRetention::Younger(month)));
         for text in ["", "-1", "x", "7d", "-1h", "0s"] {
-            let message =
-                format!("--backup-keep must be a number of files or a duration (set to {text:?})");
+            let message = format!(
+                "--backup-keep must be a number of files or a duration such as 720h (set to {text:?})"
+            );
             assert_eq!(keep(text), Err(message));
         }
     }
@@ -303,7 +304,10 @@ mod tests {
                 "--backup-unencrypted --backup-key-file=k",
                 "cannot be used with",
             ),
-            ("--backup-keep=x", "a number of files or a duration"),
+            (
+                "--backup-keep=x",
+                "a number of files or a duration such as 720h",
+            ),
             ("--backup-key-file=", "is empty"),
             ("--backup-url=/srv/b", "one of s3://, gs://, az://, file://"),
             (

@@ -34,7 +34,9 @@ pub struct InitialCluster {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BootstrapError {
     /// A URL is invalid.
-    #[error("error setting up initial cluster: {0}")]
+    #[error(
+        "error setting up initial cluster: {0}; expected NAME=http://HOST:PORT for each member"
+    )]
     Url(#[from] UrlError),
     /// The list does not contain this member.
     #[error("couldn't find local name {0:?} in the initial cluster configuration")]
@@ -266,7 +268,7 @@ mod tests {
         for (words, message) in [
             (
                 &["--initial-cluster=default"][..],
-                "error setting up initial cluster: URL scheme must be http, https, unix, or unixs: ",
+                "error setting up initial cluster: URL scheme must be http, https, unix, or unixs: ; expected NAME=http://HOST:PORT for each member",
             ),
             (
                 &["--name=foo", "--initial-cluster=a=http://b:1"],

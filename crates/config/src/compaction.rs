@@ -1,5 +1,6 @@
 //! Auto-compaction settings.
 
+use ferrod_gotext::internal::DURATION_HINT;
 use ferrod_gotext::{DurationError, GoDuration};
 
 /// When the server compacts the history by itself.
@@ -17,7 +18,7 @@ pub enum AutoCompaction {
 /// An invalid value of `--auto-compaction-retention`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("error parsing CompactionRetention: {0}")]
+    #[error("error parsing CompactionRetention: {0}; {DURATION_HINT}")]
     Duration(#[from] DurationError),
     #[error("error parsing CompactionRetention: {0:?} is negative")]
     Negative(String),
@@ -85,12 +86,12 @@ mod tests {
             (
                 false,
                 "x",
-                r#"error parsing CompactionRetention: time: invalid duration "x""#,
+                r#"error parsing CompactionRetention: time: invalid duration "x"; expected a duration in ms, s, m or h, such as 30s or 1h30m"#,
             ),
             (
                 false,
                 "-1",
-                r#"error parsing CompactionRetention: time: missing unit in duration "-1""#,
+                r#"error parsing CompactionRetention: time: missing unit in duration "-1"; expected a duration in ms, s, m or h, such as 30s or 1h30m"#,
             ),
             (
                 false,

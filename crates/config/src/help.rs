@@ -29,7 +29,7 @@ Usage:
     Proxy gRPC requests to the members of a cluster.
 
 Flags can be written with one dash or two. Each can also be set with an environment variable:
-ETCD_DATA_DIR for --data-dir, and so on.
+ETCD_DATA_DIR for --data-dir, and so on. Sizes and durations can have a unit, as in 8GiB or 500ms.
 ";
 
 const GROUPS: [(FlagGroup, &str); 10] = [
@@ -90,7 +90,11 @@ pub fn describe_flags() -> Vec<FlagDescription> {
             help: flag.help,
             is_number: matches!(
                 flag.field,
-                Field::Unsigned(_) | Field::Unsigned32(_) | Field::Signed(_)
+                Field::Unsigned(_)
+                    | Field::Unsigned32(_)
+                    | Field::Signed(_)
+                    | Field::Amount(..)
+                    | Field::SignedAmount(..)
             ),
         }));
     }

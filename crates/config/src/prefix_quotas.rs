@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use ferrod_gotext::internal::Unit;
+
 use crate::StartError;
 
 /// Limits for the bytes below prefixes, such as `/registry/*/=500000000,/registry/pods/=0`.
@@ -86,10 +88,10 @@ impl PrefixRule {
         let (pattern, bytes) = parts.ok_or("which is not PREFIX=BYTES")?;
         let rule = PrefixRule {
             pattern: pattern.trim_end().to_owned(),
-            bytes: bytes
-                .trim_start()
+            bytes: Unit::Bytes
+                .to_plain(bytes.trim_start())
                 .parse()
-                .map_err(|_| "whose limit is not a plain number of bytes")?,
+                .map_err(|_| "whose limit is neither a number of bytes nor a size such as 500MB")?,
         };
         match rule.parent().unwrap_or(pattern).contains('*') {
             true => Err("but a star may only be the last name, as in /registry/*/"),
@@ -136,7 +138,7 @@ mod tests {
 
     #[test]
     fn a_named_child_overrides_the_star_and_all_other_limits_apply() {
-        let rules = "/r/*/=5, /r/pods/=7,/r/free/=0,/r/pods/a=b=2,*/=9,";
+        let rules = "/r/*/=5, /r/pods/=0.007kB,/r/free/=0,/r/pods/a=b=2,*/=9,";
         let quotas: PrefixQuotas = rules.parse().unwrap();
         for (key, expected) in [
             ("/r/events/a/b", "/r/ 9, /r/events/ 5"),
@@ -161,7 +163,7 @@ mod tests {
         for (rule, why) in [
             ("/a/", "not PREFIX=BYTES"),
             ("=5", "not PREFIX=BYTES"),
-            ("/a/=5MB", "number of bytes"),
+            ("/a/=5M", "number of bytes"),
             ("/a/=-1", "number of bytes"),
             ("/a/*=5", "a star"),
             ("/a*/=5", "a star"),

@@ -7,6 +7,7 @@ use std::net::{IpAddr, UdpSocket};
 use std::path::Path;
 use std::process::ExitCode;
 
+use ferrod_gotext::internal::URL_HINT;
 use ferrod_logging::{DeferredEvent, Level};
 
 use crate::command_line::{self, CommandLine};
@@ -141,6 +142,7 @@ impl Startup {
             Err(error) => {
                 let hint = match &error {
                     command_line::Error::Word(FlagWordError::Unknown(name)) => renamed::hint(name),
+                    command_line::Error::Value { source, .. } => source.hint(),
                     _ => None,
                 };
                 let hint = hint.map_or_else(String::new, |hint| format!("{hint}\n"));
@@ -305,7 +307,12 @@ impl Reader<'_> {
         environment::read(variables, &mut settings, &mut self.events).map_err(|error| {
             Stop::Refused(match error {
                 environment::Error::Conflict { variable } => StartError::Conflict { variable },
-                error @ environment::Error::Value { .. } => StartError::Flags(error.to_string()),
+                environment::Error::Value { ref source, .. } => {
+                    StartError::Flags(match source.hint() {
+                        Some(hint) => format!("{error}; {hint}"),
+                        None => error.to_string(),
+                    })
+                }
             })
         })?;
         Ok(settings)
@@ -361,7 +368,7 @@ impl Reader<'_> {
         settings.options.raft_write_timeout = by_flags.options.raft_write_timeout;
         file::read(&bytes, &mut settings).map_err(|error| match error {
             error @ file::Error::Url { .. } => {
-                Stop::Exit(ExitMessage::error(format!("{error}\n"), 1))
+                Stop::Exit(ExitMessage::error(format!("{error}\n{URL_HINT}\n"), 1))
             }
             error => refused(error),
         })?;

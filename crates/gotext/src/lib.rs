@@ -21,8 +21,15 @@ mod duration;
 mod number;
 mod quote;
 mod size;
+mod unit;
 
 pub use duration::{DurationError, GoDuration};
 pub use number::{Base, NumberError, NumberFault, parse_bool, parse_int, parse_uint};
 pub use quote::{format_list, quote, quote_list, unquote};
 pub use size::format_size;
+
+/// What only connects the crates of ferrod. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::unit::{DURATION_HINT, URL_HINT, Unit};
+}

@@ -6,9 +6,8 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand};
-use ferrod_gotext::{
-    Base, DurationError, GoDuration, NumberError, parse_bool, parse_int, parse_uint,
-};
+use ferrod_gotext::internal::{DURATION_HINT, Unit};
+use ferrod_gotext::{Base, GoDuration, NumberError, parse_bool, parse_int, parse_uint};
 
 /// A program with its flags.
 #[derive(Debug)]
@@ -191,11 +190,11 @@ pub(crate) struct ConnectionFlags {
     pub(crate) dial_keepalive_timeout: Duration,
     /// Maximum size of a watch request, or of any request with --namespace, in bytes (0 means 2
     /// MiB)
-    #[arg(long, value_name = "int", default_value_t = 1_572_864, value_parser = unsigned)]
+    #[arg(long, value_name = "int", default_value_t = 1_572_864, value_parser = bytes)]
     pub(crate) max_send_bytes: u32,
     /// Maximum size of a watch response, or of any response with --namespace, in bytes (0 means 2
     /// GiB)
-    #[arg(long, value_name = "int", default_value_t = 2_147_483_647, value_parser = unsigned)]
+    #[arg(long, value_name = "int", default_value_t = 2_147_483_647, value_parser = bytes)]
     pub(crate) max_recv_bytes: u32,
     /// Path to the client certificate to present to the members. It must not have a common name
     #[arg(long, value_name = "string", default_value = "")]
@@ -256,7 +255,7 @@ pub(crate) struct AddressFlags {
     pub(crate) resolver_prefix: String,
     /// Time after which a stopped proxy's registration expires, in seconds. Requires
     /// --resolver-prefix
-    #[arg(long, value_name = "int", default_value_t = 0, value_parser = signed)]
+    #[arg(long, value_name = "int", default_value_t = 0, value_parser = seconds)]
     pub(crate) resolver_ttl: i64,
 }
 
@@ -299,16 +298,24 @@ impl IgnoredFlags {
     }
 }
 
-fn duration(text: &str) -> Result<Duration, DurationError> {
-    text.parse().map(GoDuration::to_std)
+fn duration(text: &str) -> Result<Duration, String> {
+    text.parse()
+        .map(GoDuration::to_std)
+        .map_err(|error| format!("{error}; {DURATION_HINT}"))
 }
 
 fn unsigned(text: &str) -> Result<u32, NumberError> {
     parse_uint(text, Base::Prefix)
 }
 
-fn signed(text: &str) -> Result<i64, NumberError> {
-    parse_int(text, Base::Prefix)
+fn bytes(text: &str) -> Result<u32, String> {
+    parse_uint(&Unit::Bytes.to_plain(text), Base::Prefix)
+        .map_err(|error| format!("{error}; expected {}", Unit::Bytes.expected()))
+}
+
+fn seconds(text: &str) -> Result<i64, String> {
+    parse_int(&Unit::Seconds.to_plain(text), Base::Prefix)
+        .map_err(|error| format!("{error}; expected {}", Unit::Seconds.expected()))
 }
 
 /// The value of a flag, or the default if it is 0.
@@ -374,6 +381,11 @@ mod tests {
         assert_eq!((flags.namespace.as_str(), flags.debug), ("-x", true));
         assert_eq!(flags.connection.max_send_bytes, 256);
         assert_eq!(flags.address.resolver_ttl, -1);
+        let flags = grpc_proxy("--max-send-bytes 1KiB --resolver-ttl 1m");
+        assert_eq!(
+            (flags.connection.max_send_bytes, flags.address.resolver_ttl),
+            (1024, 60)
+        );
         let words = "ferrod grpc-proxy --namespace start start";
         let Ok(Program::GrpcProxy(flags)) = parse_words(words) else {
             panic!("{words}");

@@ -130,7 +130,7 @@ fn errors_contain_the_key() {
     for (text, message) in [
         (
             "heartbeat-interval: x",
-            "heartbeat-interval: expected a whole number, 0 or more, found a text",
+            "heartbeat-interval: expected a whole number of milliseconds, such as 500, 500ms or 2s, found a text",
         ),
         (
             "grpc-keepalive-min-time: 5d",

@@ -1,5 +1,7 @@
 //! The rows of the table of flags.
 
+use ferrod_gotext::internal::Unit;
+
 use super::{Field, FileKey, Flag, FlagGroup};
 
 const V2_PHASES: &[&str] = &[
@@ -27,9 +29,9 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Deprecated and has no effect."),
     flag("max-wals", FlagGroup::Member, Field::Unsigned(|o| &mut o.max_wals),
         "Has no effect: a log segment is recycled as soon as no member needs it."),
-    flag("heartbeat-interval", FlagGroup::Member, Field::Unsigned(|o| &mut o.heartbeat_interval_ms),
+    flag("heartbeat-interval", FlagGroup::Member, Field::Amount(|o| &mut o.heartbeat_interval_ms, Unit::Milliseconds),
         "Interval between the leader's heartbeats, in milliseconds."),
-    flag("election-timeout", FlagGroup::Member, Field::Unsigned(|o| &mut o.election_timeout_ms),
+    flag("election-timeout", FlagGroup::Member, Field::Amount(|o| &mut o.election_timeout_ms, Unit::Milliseconds),
         "Time without a heartbeat before a follower starts an election, in milliseconds. Must be at least\n5 times the heartbeat interval, and at most 50000."),
     flag("initial-election-tick-advance", FlagGroup::Member, Field::Bool(|o| &mut o.initial_election_tick_advance),
         "Shorten the first election timeout after startup, so that a leader is elected sooner."),
@@ -41,11 +43,11 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Comma-separated URLs to listen on for HTTP requests other than gRPC. If set, the URLs\nin --listen-client-urls serve only gRPC."),
     flag("listen-metrics-urls", FlagGroup::Member, Field::Urls(|o| &mut o.listen_metrics_urls),
         "Comma-separated additional URLs that serve only the metrics and health endpoints."),
-    flag("quota-backend-bytes", FlagGroup::Member, Field::Signed(|o| &mut o.quota_backend_bytes),
+    flag("quota-backend-bytes", FlagGroup::Member, Field::SignedAmount(|o| &mut o.quota_backend_bytes, Unit::Bytes),
         "Storage quota: the database size, in bytes, at which the NOSPACE alarm is raised and writes are\nrejected (0 means 2 GiB; a negative value disables the quota)."),
     flag("quota-prefix-bytes", FlagGroup::Member, Field::Words(|o| &mut o.quota_prefix_bytes),
         "Comma-separated rules PREFIX=BYTES that limit the keys, values and history below a prefix. A\nfinal */ gives each child that limit, unless it has a rule of its own (0 exempts it)."),
-    flag("quota-memory-bytes", FlagGroup::Member, Field::Signed(|o| &mut o.quota_memory_bytes),
+    flag("quota-memory-bytes", FlagGroup::Member, Field::SignedAmount(|o| &mut o.quota_memory_bytes, Unit::Bytes),
         "Memory for keys, their history and leases, in bytes, at which puts are rejected (0 means about\nhalf of the memory of the machine or container; a negative value disables the quota)."),
     flag("backend-bbolt-freelist-type", FlagGroup::Member, Field::Text(|o| &mut o.backend_bbolt_freelist_type),
         "Has no effect: it tunes etcd's storage engine (\"array\" or \"map\")."),
@@ -55,9 +57,9 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Has no effect: it tunes etcd's storage engine."),
     flag("max-txn-ops", FlagGroup::Member, Field::Unsigned(|o| &mut o.max_txn_ops),
         "Maximum number of operations in a transaction."),
-    flag("max-request-bytes", FlagGroup::Member, Field::Unsigned(|o| &mut o.max_request_bytes),
+    flag("max-request-bytes", FlagGroup::Member, Field::Amount(|o| &mut o.max_request_bytes, Unit::Bytes),
         "Maximum size of a client request, in bytes."),
-    flag("max-inflight-write-bytes", FlagGroup::Member, Field::Unsigned(|o| &mut o.max_inflight_write_bytes),
+    flag("max-inflight-write-bytes", FlagGroup::Member, Field::Amount(|o| &mut o.max_inflight_write_bytes, Unit::Bytes),
         "Maximum size of the writes that this member has proposed and not applied yet, with 1 KiB added\nfor each operation (0 means no limit). Further writes wait, and their callers take turns."),
     flag("max-concurrent-streams", FlagGroup::Member, Field::Unsigned32(|o| &mut o.max_concurrent_streams),
         "Maximum number of concurrent requests and streams on one client connection (0 means no limit)."),
@@ -153,7 +155,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Path to the keys that encrypt and authenticate the files in the bucket, one per line. The first\nencrypts, and all decrypt. Requires --backup-url."),
     flag("backup-machine-credentials", FlagGroup::Backups, Field::Bool(|o| &mut o.backup_machine_credentials),
         "Allow the credentials of the machine, from the cloud's metadata service, to be used for the\nbucket. Requires --backup-url."),
-    flag("backup-buffer-bytes", FlagGroup::Backups, Field::Unsigned(|o| &mut o.backup_buffer_bytes),
+    flag("backup-buffer-bytes", FlagGroup::Backups, Field::Amount(|o| &mut o.backup_buffer_bytes, Unit::Bytes),
         "Maximum size of the log that each member keeps in memory for the bucket, in bytes; must be at\nleast 65536. If it overflows during an outage, a new full backup begins a new window.\nRequires --backup-url."),
     flag("backup-max-lag", FlagGroup::Backups, Field::Duration(|o| &mut o.backup_max_lag),
         "How far the log in the bucket may be behind; must be at least 500ms. A longer time needs fewer\nrequests, and loses more writes if all members are lost. Requires --backup-url."),
@@ -219,7 +221,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Type of authentication token: \"simple\", or \"jwt\" followed by comma-separated name=value options."),
     flag("bcrypt-cost", FlagGroup::Auth, Field::Unsigned(|o| &mut o.bcrypt_cost),
         "Cost factor for hashing passwords with bcrypt, from 4 to 31; each step doubles the time. Any\nother value falls back to 10."),
-    flag("auth-token-ttl", FlagGroup::Auth, Field::Unsigned(|o| &mut o.auth_token_ttl),
+    flag("auth-token-ttl", FlagGroup::Auth, Field::Amount(|o| &mut o.auth_token_ttl, Unit::Seconds),
         "Time after its last use at which a simple token expires, in seconds (0 means 300). Does not\napply to JWTs."),
     // Monitoring.
     flag("enable-pprof", FlagGroup::Monitoring, Field::Bool(|o| &mut o.enable_pprof),
@@ -279,11 +281,11 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Log a warning when a non-streaming request takes longer than this (0 means 300ms)."),
     flag("backend-compression", FlagGroup::Tuning, Field::Bool(|o| &mut o.backend_compression),
         "Compress values in the database and in snapshots for other members, from cluster level 3 on."),
-    flag("index-checkpoint-bytes", FlagGroup::Tuning, Field::Unsigned(|o| &mut o.index_checkpoint_bytes),
+    flag("index-checkpoint-bytes", FlagGroup::Tuning, Field::Amount(|o| &mut o.index_checkpoint_bytes, Unit::Bytes),
         "Write a checkpoint of the key index after this many bytes of changes, so that a start need not\nread older values (0 means never)."),
     flag("auto-defrag-delay", FlagGroup::Tuning, Field::Duration(|o| &mut o.auto_defrag_delay),
         "Defragment automatically once half of the database file has been free for this long (0 means\nnever)."),
-    flag("bootstrap-defrag-threshold-megabytes", FlagGroup::Tuning, Field::Unsigned(|o| &mut o.bootstrap_defrag_threshold_megabytes),
+    flag("bootstrap-defrag-threshold-megabytes", FlagGroup::Tuning, Field::Amount(|o| &mut o.bootstrap_defrag_threshold_megabytes, Unit::Mebibytes),
         "Defragment the database at startup if that would free at least this many MiB (0 disables this)."),
     flag("max-learners", FlagGroup::Tuning, Field::Signed(|o| &mut o.max_learners),
         "Maximum number of learners in the cluster."),
@@ -325,9 +327,9 @@ pub(crate) const FILE_SETTINGS: &[Flag] = &[
         .key(&["discovery-config", "client", "secure", "server-name"]),
     flag("discovery-auth-token", FlagGroup::Hidden, Field::Text(|o| &mut o.discovery_auth_token), "")
         .key(&["discovery-config", "client", "auth", "token"]),
-    flag("discovery-max-request-bytes", FlagGroup::Hidden, Field::Signed(|o| &mut o.discovery_max_request_bytes), "")
+    flag("discovery-max-request-bytes", FlagGroup::Hidden, Field::SignedAmount(|o| &mut o.discovery_max_request_bytes, Unit::Bytes), "")
         .key(&["discovery-config", "client", "max-request-bytes"]),
-    flag("discovery-max-recv-bytes", FlagGroup::Hidden, Field::Signed(|o| &mut o.discovery_max_recv_bytes), "")
+    flag("discovery-max-recv-bytes", FlagGroup::Hidden, Field::SignedAmount(|o| &mut o.discovery_max_recv_bytes, Unit::Bytes), "")
         .key(&["discovery-config", "client", "max-recv-bytes"]),
 ];
 

@@ -1,3 +1,5 @@
+use ferrod_gotext::internal::Unit;
+
 use super::*;
 use crate::options::Options;
 use crate::sources::FlagSettings;
@@ -11,6 +13,12 @@ fn sample(field: Field) -> Option<(&'static str, &'static str, &'static str)> {
         Field::QuotedWord(_, words) => (words[3], words[3], words[3]),
         Field::Unsigned(_) | Field::Unsigned32(_) => ("0x2a", "42", "42"),
         Field::Signed(_) => ("-42", "-42", "-42"),
+        Field::Amount(_, unit) | Field::SignedAmount(_, unit) => match unit {
+            Unit::Bytes => ("8GB", "8GB", "8000000000"),
+            Unit::Mebibytes => ("0x400", "1GiB", "1024"),
+            Unit::Milliseconds => ("2s", "2s", "2000"),
+            Unit::Seconds => ("1m", "60", "60"),
+        },
         Field::Duration(_) => ("1m30s", "90000000000", "1m30s"),
         Field::List(_) => ("b,a,b", "[b, a, b]", "a,b"),
         Field::Words(_) => ("b,a,b", "b,a,b", "a,b"),
@@ -195,4 +203,14 @@ fn gates_add_up() {
         error.unwrap_err().to_string(),
         r#"invalid value "X=true" for flag -feature-gates: unrecognized feature gate: X"#
     );
+}
+
+#[test]
+fn each_size_and_duration_takes_a_unit() {
+    for flag in FLAGS.iter().chain(FILE_SETTINGS) {
+        let endings = ["bytes", "timeout", "interval", "time", "ttl", "delay"];
+        let is_measure = endings.iter().any(|end| flag.name.ends_with(end));
+        let takes = |text| flag.field.set(&mut Options::default(), text).is_ok();
+        assert!(!is_measure || takes("1GiB") || takes("1s"), "{}", flag.name);
+    }
 }

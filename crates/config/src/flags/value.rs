@@ -1,5 +1,6 @@
 //! The types of flags, and how values are parsed.
 
+use ferrod_gotext::internal::{DURATION_HINT, URL_HINT, Unit};
 use ferrod_gotext::{
     Base, GoDuration, NumberError, NumberFault, parse_bool, parse_int, parse_uint,
 };
@@ -30,6 +31,10 @@ pub(crate) enum Field {
     Unsigned32(Slot<u32>),
     /// A signed number of 64 bits.
     Signed(Slot<i64>),
+    /// An unsigned number of this unit, or a text with a unit, such as `8GiB` or `1s`.
+    Amount(Slot<u64>, Unit),
+    /// The same, or a negative number.
+    SignedAmount(Slot<i64>, Unit),
     /// A duration such as `1h30m`; in the file also a number of nanoseconds.
     Duration(Slot<GoDuration>),
     /// A comma-separated list; in the file also a YAML list.
@@ -49,9 +54,13 @@ pub(crate) enum Field {
 /// An invalid value. The messages are those of etcd.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ValueError {
-    /// A number, boolean or duration with invalid syntax. The message is that of package flag.
+    /// A number or boolean with invalid syntax. The message is that of package flag.
     #[error("parse error")]
     Syntax,
+    #[error("parse error")]
+    Amount(Unit),
+    #[error("parse error")]
+    Duration,
     /// A number that is too large or too small. The message is that of package flag.
     #[error("value out of range")]
     Range,
@@ -72,6 +81,19 @@ pub(crate) enum ValueError {
         expected: &'static str,
         found: &'static str,
     },
+}
+
+impl ValueError {
+    /// What would be valid, where etcd's message does not say so.
+    pub(crate) fn hint(&self) -> Option<String> {
+        match self {
+            ValueError::Amount(unit) => Some(format!("expected {}", unit.expected())),
+            ValueError::Duration => Some(DURATION_HINT.to_owned()),
+            ValueError::Url(_) => Some(URL_HINT.to_owned()),
+            ValueError::Gates(_) => Some("--help lists the feature gates".to_owned()),
+            _ => None,
+        }
+    }
 }
 
 impl From<NumberError> for ValueError {
@@ -109,8 +131,10 @@ impl Field {
                 *slot(options) = parse_uint(text, Base::Prefix).map_err(ValueError::Unsigned32)?;
             }
             Field::Signed(slot) => *slot(options) = parse_int(text, Base::Prefix)?,
+            Field::Amount(slot, unit) => *slot(options) = amount(text, unit, parse_uint)?,
+            Field::SignedAmount(slot, unit) => *slot(options) = amount(text, unit, parse_int)?,
             Field::Duration(slot) => {
-                *slot(options) = text.parse().map_err(|_| ValueError::Syntax)?;
+                *slot(options) = text.parse().map_err(|_| ValueError::Duration)?;
             }
             Field::List(slot) | Field::Words(slot) => *slot(options) = words(text),
             Field::Origins(slot) => *slot(options) = origins(text)?,
@@ -182,6 +206,8 @@ impl Field {
                 *slot(options) = whole(node, "a whole number from 0 to 4294967295")?;
             }
             Field::Signed(slot) => *slot(options) = whole(node, "a whole number")?,
+            Field::Amount(slot, unit) => *slot(options) = whole(node, unit.expected())?,
+            Field::SignedAmount(slot, unit) => *slot(options) = whole(node, unit.expected())?,
             Field::Duration(slot) => {
                 *slot(options) = GoDuration(whole(node, "a duration such as 1h30m")?);
             }
@@ -205,9 +231,9 @@ impl Field {
             | Field::Gates(slot)
             | Field::Word(slot, _)
             | Field::QuotedWord(slot, _) => slot(options).clone(),
-            Field::Unsigned(slot) => slot(options).to_string(),
+            Field::Unsigned(slot) | Field::Amount(slot, _) => slot(options).to_string(),
             Field::Unsigned32(slot) => slot(options).to_string(),
-            Field::Signed(slot) => slot(options).to_string(),
+            Field::Signed(slot) | Field::SignedAmount(slot, _) => slot(options).to_string(),
             Field::Duration(slot) => slot(options).to_string(),
             Field::List(slot) | Field::Words(slot) | Field::Origins(slot) => {
                 slot(options).join(",")
@@ -219,6 +245,17 @@ impl Field {
             Field::Ignored => String::new(),
         }
     }
+}
+
+fn amount<T>(
+    text: &str,
+    unit: Unit,
+    parse: fn(&str, Base) -> Result<T, NumberError>,
+) -> Result<T, ValueError> {
+    parse(&unit.to_plain(text), Base::Prefix).map_err(|error| match error.fault {
+        NumberFault::Syntax => ValueError::Amount(unit),
+        NumberFault::Range => ValueError::Range,
+    })
 }
 
 fn check(good: bool, error: impl FnOnce() -> ValueError) -> Result<(), ValueError> {

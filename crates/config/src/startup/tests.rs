@@ -173,7 +173,7 @@ fn errors_during_the_start_are_fatal() {
     assert!(matches!(start.outcome, Err(StartError::Start(_))));
     assert_eq!(
         events_of(&start).last().unwrap(),
-        r#"fatal discovery failed {"error":"error parsing CompactionRetention: time: invalid duration \"x\""}"#
+        r#"fatal discovery failed {"error":"error parsing CompactionRetention: time: invalid duration \"x\"; expected a duration in ms, s, m or h, such as 30s or 1h30m"}"#
     );
 }
 
@@ -371,7 +371,8 @@ fn errors_in_the_file_are_reported() {
     assert_eq!(
         message.stderr,
         "unexpected error setting up listen-peer-urls: \
-         URL scheme must be http, https, unix, or unixs: x\n"
+         URL scheme must be http, https, unix, or unixs: x\n\
+         expected http://HOST:PORT or https://HOST:PORT\n"
     );
 }
 
@@ -423,4 +424,25 @@ fn variables_of_other_programs_are_named_and_prevent_no_start() {
     let start = prepared(&input(&["--backup-dir=b"], &[("ETCD_BACKUP_KEEP", "7d")]));
     let error = start.outcome.unwrap_err().to_string();
     assert!(error.ends_with("ETCD_BACKUP_KEEP"), "{error}");
+}
+
+#[test]
+fn a_hint_follows_etcds_error() {
+    for (flag, value, error, hint) in [
+        ("quota-backend-bytes", "8G", "parse error", "2GiB"),
+        ("auth-token-ttl", "1.5s", "parse error", "of seconds"),
+        ("experimental-corrupt-check-time", "5", "parse error", "30s"),
+        ("listen-client-urls", "a:1", "unixs: a:1", "http://HOST"),
+        ("feature-gates", "A=true", "gate: A", "--help"),
+    ] {
+        let text = message_of(&[&format!("--{flag}={value}")]).stderr;
+        let lines: Vec<&str> = text.lines().collect();
+        assert!(
+            lines[0].ends_with(error) && lines[1].contains(hint),
+            "{text}"
+        );
+        let start = prepared(&input(&[], &[(&crate::flags::env_name(flag), value)]));
+        let text = start.outcome.unwrap_err().to_string();
+        assert!(text.ends_with(&format!("{error}; {}", lines[1])), "{text}");
+    }
 }
