@@ -8,7 +8,14 @@ use ferrod_client::proto::ApiError;
 
 /// Advice for the error of a call to these endpoints.
 pub(crate) fn for_call(error: &CallError, endpoints: &str) -> Option<String> {
+    let are_peer_ports = endpoints
+        .split(',')
+        .all(|endpoint| endpoint.ends_with(":2380"));
     match error {
+        CallError::DeadlineExceeded { .. } if are_peer_ports => Some(format!(
+            "No answer from {endpoints} ({}). Port 2380 is usually for other members; clients use port 2379.",
+            error.with_cause()
+        )),
         CallError::DeadlineExceeded { .. } => Some(match error.last_failure() {
             // The member runs, and the cause says what to change.
             Some(cause) if cause.to_lowercase().contains("tls") => {
@@ -70,6 +77,8 @@ mod tests {
         let error = CallError::DeadlineExceeded { last: None };
         let advice = for_call(&error, "a:1, b:2").unwrap();
         assert!(advice.starts_with("No answer from a:1, b:2. "), "{advice}");
+        let advice = for_call(&error, "https://a:2380").unwrap();
+        assert!(advice.ends_with("clients use port 2379."), "{advice}");
     }
 
     #[test]

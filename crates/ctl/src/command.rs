@@ -23,6 +23,7 @@ mod lock;
 mod ls;
 mod make_mirror;
 mod member;
+mod member_argument;
 mod move_leader;
 #[cfg_attr(not(feature = "offline"), path = "command/without_offline.rs")]
 mod offline;

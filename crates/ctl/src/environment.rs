@@ -108,9 +108,11 @@ impl Environment {
                     name: flag,
                     value: value.into(),
                 };
-                applied
-                    .flags
-                    .extend(Some(flag).filter(|flag| line.accepts(flag)));
+                if line.accepts(&flag) {
+                    applied.flags.push(flag);
+                } else if let Some(hint) = line.hint(&flag.name) {
+                    applied.log += &format!("Ignoring {name}={value:?}: {hint}.\n");
+                }
             } else {
                 let variable = format!("{name}={value}");
                 applied.log += &about_variable(

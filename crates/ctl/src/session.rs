@@ -231,6 +231,15 @@ impl<'a, 'b> Session<'a, 'b> {
         }
     }
 
+    /// Prints advice before an error, unless the program has one of etcd's names.
+    pub(crate) fn advise(&mut self, advice: &str, error: Error) -> Error {
+        if self.program == FERROCTL {
+            // The error of the command matters more than one of the terminal.
+            let _ = self.terminal.complain(format_args!("{advice}\n"));
+        }
+        error
+    }
+
     /// Prints a response.
     pub(crate) fn show(&mut self, answer: &impl Printable, style: &Style) -> Result<(), Error> {
         print(answer, style, self.terminal.output())?;

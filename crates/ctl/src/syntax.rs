@@ -11,6 +11,7 @@ mod find;
 mod flags;
 pub(crate) mod peer_url;
 mod tokens;
+mod units;
 
 pub(crate) use command_line::ParsedCommand;
 pub(crate) use compare::parse_compare;

@@ -12,6 +12,7 @@ use std::time::Duration;
 use ferrod_http::listener::{Acceptor, BoundListener, ConnectionLimit, is_temporary};
 use ferrod_http::reply::{self, Reply};
 use ferrod_http::{is_grpc, tolerate_resets};
+use ferrod_metrics::Rpc;
 use ferrod_node::MemberId;
 use ferrod_proto::peer::peer_server::{Peer, PeerServer};
 use futures_util::FutureExt as _;
@@ -23,6 +24,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, watch};
+use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::{BoxFuture, Service, StdError};
 
@@ -370,6 +372,10 @@ where
 {
     Arc::new(move |request| {
         if is_grpc(&request) {
+            if Rpc::from_path(request.uri().path()).is_some() {
+                let text = "this is a peer URL; connect to a client URL, by default on port 2379";
+                return Box::pin(async move { Ok(Status::unimplemented(text).into_http()) });
+            }
             return calls.clone().call(request.map(sizes::limit_first_message));
         }
         let page = page(request);

@@ -3,12 +3,14 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
+use ferrod_gotext::internal::Unit;
 use ferrod_gotext::{Base, parse_int};
 use tokio::time::Instant;
 
 use super::text;
 use crate::Error;
 use crate::cli::{LeaseKeepAlive, LeaseTimeToLive, Plain};
+use crate::names::FERROCTL;
 use crate::print::{Format, Revoked, TimeToLive};
 use crate::session::{Session, Timeout};
 
@@ -22,8 +24,15 @@ pub(super) async fn grant(args: Plain, session: &mut Session<'_, '_>) -> Result<
             "lease grant command needs TTL argument",
         ));
     };
-    let ttl = parse_int(&text(word), Base::Ten)
-        .map_err(|cause| Error::BadArguments(format!("bad TTL ({cause})")))?;
+    let word = text(word);
+    let seconds = match session.program {
+        FERROCTL => Unit::Seconds.to_plain(&word),
+        _ => word.as_str().into(),
+    };
+    let ttl = parse_int(&seconds, Base::Ten).map_err(|cause| {
+        let advice = format!("A TTL is {}.", Unit::Seconds.expected());
+        session.advise(&advice, Error::BadArguments(format!("bad TTL ({cause})")))
+    })?;
     let (client, style) = session.client(Timeout::Flag).await?;
     let answer = client
         .lease_grant(ttl, 0)

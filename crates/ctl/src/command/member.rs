@@ -2,9 +2,10 @@
 
 use std::ffi::OsString;
 
-use ferrod_gotext::{Base, parse_uint};
+use ferrod_gotext::internal::URL_HINT;
 
 use super::get::is_serializable;
+use super::member_argument::MemberArgument;
 use super::text;
 use super::top::programs;
 use crate::Error;
@@ -23,7 +24,7 @@ pub(super) async fn add(args: MemberAdd, session: &mut Session<'_, '_>) -> Resul
     };
     let peer_urls = given(args.peer_urls)?;
     let (client, style) = session.client(Timeout::Flag).await?;
-    let urls = peer_url::parse_list(&peer_urls).map_err(Error::Failed)?;
+    let urls = parse_urls(&peer_urls, session)?;
     let answer = client.member_add(urls, args.learner).await?;
     let added = Added {
         name,
@@ -52,33 +53,45 @@ fn given(peer_urls: String) -> Result<String, Error> {
 }
 
 pub(super) async fn remove(args: Plain, session: &mut Session<'_, '_>) -> Result<(), Error> {
-    let id = member_id(&args.words)?;
+    let member = only_member(&args.words, session.program)?;
     let (client, style) = session.client(Timeout::Flag).await?;
+    let id = member.resolve(&client).await?;
     let answer = client.member_remove(id).await?;
     session.show(&MemberDone::removed(id, answer), &style)
 }
 
 pub(super) async fn update(args: MemberUpdate, session: &mut Session<'_, '_>) -> Result<(), Error> {
-    let id = member_id(&args.words)?;
+    let member = only_member(&args.words, session.program)?;
     let peer_urls = given(args.peer_urls)?;
     let (client, style) = session.client(Timeout::Flag).await?;
-    let urls = peer_url::parse_list(&peer_urls).map_err(Error::Failed)?;
+    let urls = parse_urls(&peer_urls, session)?;
+    let id = member.resolve(&client).await?;
     let answer = client.member_update(id, urls).await?;
     session.show(&MemberDone::updated(id, answer), &style)
 }
 
 pub(super) async fn promote(args: Plain, session: &mut Session<'_, '_>) -> Result<(), Error> {
-    let id = member_id(&args.words)?;
+    let member = only_member(&args.words, session.program)?;
     let (client, style) = session.client(Timeout::Flag).await?;
+    let id = member.resolve(&client).await?;
     let answer = client.member_promote(id).await?;
     session.show(&MemberDone::promoted(id, answer), &style)
 }
 
-fn member_id(words: &[OsString]) -> Result<u64, Error> {
+fn parse_urls(text: &str, session: &mut Session<'_, '_>) -> Result<Vec<String>, Error> {
+    peer_url::parse_list(text).map_err(|error| {
+        session.advise(
+            &format!("Invalid --peer-urls: {URL_HINT}."),
+            Error::Failed(error),
+        )
+    })
+}
+
+fn only_member(words: &[OsString], program: &str) -> Result<MemberArgument, Error> {
     let [word] = words else {
         return Err(Error::bad_arguments("member ID is not provided"));
     };
-    parse_uint(&text(word), Base::Sixteen).map_err(|cause| {
+    MemberArgument::parse(text(word), program).map_err(|cause| {
         Error::BadArguments(format!("bad member ID arg ({cause}), expecting ID in Hex"))
     })
 }

@@ -1,7 +1,8 @@
 //! `move-leader`.
 
-use ferrod_gotext::{Base, format_list, parse_uint};
+use ferrod_gotext::format_list;
 
+use super::member_argument::MemberArgument;
 use super::text;
 use crate::Error;
 use crate::cli::Plain;
@@ -13,7 +14,7 @@ pub(super) async fn run(args: Plain, session: &mut Session<'_, '_>) -> Result<()
     let [word] = args.words.as_slice() else {
         return Err(Error::bad_arguments("move-leader command needs 1 argument"));
     };
-    let target = parse_uint(&text(word), Base::Sixteen)
+    let target = MemberArgument::parse(text(word), session.program)
         .map_err(|cause| Error::BadArguments(cause.to_string()))?;
     let settings = session.settings(&[])?.discovered().await?;
     for endpoint in &settings.endpoints {
@@ -21,6 +22,7 @@ pub(super) async fn run(args: Plain, session: &mut Session<'_, '_>) -> Result<()
         let status = client.status().await?;
         let asked = status.header.map_or(0, |header| header.member_id);
         if status.leader == asked {
+            let target = target.resolve(&client).await?;
             let answer = client.move_leader(target).await?;
             let moved = LeaderMoved {
                 from: asked,
@@ -31,7 +33,8 @@ pub(super) async fn run(args: Plain, session: &mut Session<'_, '_>) -> Result<()
         }
     }
     let endpoints = format_list(&settings.endpoints);
-    Err(Error::BadArguments(format!(
-        "no leader endpoint given at {endpoints}"
-    )))
+    Err(session.advise(
+        "Add the leader to --endpoints. `endpoint status --cluster` shows which member leads.",
+        Error::BadArguments(format!("no leader endpoint given at {endpoints}")),
+    ))
 }

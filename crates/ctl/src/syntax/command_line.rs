@@ -8,7 +8,9 @@ use ferrod_gotext::parse_bool;
 
 use super::find::{CommandPath, find, is_bool};
 use super::flags::{ParsedFlag, Sorted, canonical, invalid_argument, sort};
+use super::units;
 use crate::cli::Globals;
+use crate::names::FERROCTL;
 
 /// A parsed command line: the command, its flags and its arguments.
 pub(crate) struct ParsedCommand<'a> {
@@ -99,6 +101,15 @@ impl<'a> ParsedCommand<'a> {
         valid && self.globals(std::slice::from_ref(flag)).is_ok()
     }
 
+    /// What ferroctl says about an invalid size or duration in this flag.
+    pub(crate) fn hint(&self, flag: &str) -> Option<String> {
+        units::hint(self.path.long_flag(flag)?).filter(|_| self.is_ferroctl())
+    }
+
+    fn is_ferroctl(&self) -> bool {
+        self.path.program().get_name() == FERROCTL
+    }
+
     /// The flags as arguments for clap. If a flag is repeated, only the last counts, unless it is a
     /// list.
     fn canonical_flags(&self, flags: &[ParsedFlag]) -> Vec<OsString> {
@@ -106,6 +117,8 @@ impl<'a> ParsedCommand<'a> {
             let arg = self.path.long_flag(&flag.name)?;
             let repeated = flags[at + 1..].iter().any(|later| later.name == flag.name);
             let dropped = repeated && !matches!(arg.get_action(), ArgAction::Append);
+            let plain = units::to_plain(flag).filter(|_| self.is_ferroctl());
+            let flag = plain.as_ref().unwrap_or(flag);
             if dropped { None } else { canonical(arg, flag) }
         };
         flags.iter().enumerate().filter_map(last_or_list).collect()
@@ -129,7 +142,11 @@ impl<'a> ParsedCommand<'a> {
         match (error.kind(), self.path.long_flag(long)) {
             (ErrorKind::ValueValidation, Some(arg)) => {
                 let cause = std::error::Error::source(error).map(ToString::to_string);
-                invalid_argument(arg, &value, cause.unwrap_or_default())
+                let message = invalid_argument(arg, &value, cause.unwrap_or_default());
+                match self.hint(long) {
+                    Some(hint) => format!("{message}\n{hint}"),
+                    None => message,
+                }
             }
             _ => error.to_string(),
         }
