@@ -117,6 +117,7 @@ impl Config {
     pub fn start_event(&self, facts: StartFacts) -> DeferredEvent {
         let event = DeferredEvent::new(Level::Info, "starting an etcd server")
             .field("etcd-version", version::ETCD_VERSION)
+            .field("ferrod-version", version::FERROD_VERSION)
             .field("git-sha", version::git_sha())
             .field("go-version", version::runtime())
             .field("go-os", version::os())
@@ -337,7 +338,7 @@ mod tests {
         let text = event.to_string();
         let json = text.strip_prefix("info starting an etcd server ").unwrap();
         let fields: serde_json::Value = serde_json::from_str(json).unwrap();
-        assert_eq!(fields.as_object().unwrap().len(), 58);
+        assert_eq!(fields.as_object().unwrap().len(), 59);
         for (name, value) in [
             ("etcd-version", "3.7.4".into()),
             ("data-dir", "x.etcd".into()),

@@ -37,6 +37,12 @@ pub(crate) enum Error {
 ///
 /// Stops before the first argument that is not a flag, and after `--`.
 pub(crate) fn read(args: &[String], settings: &mut FlagSettings) -> Result<CommandLine, Error> {
+    // etcd refuses these words, but people try them first.
+    if let [word] = args
+        && (word == "version" || word == "help")
+    {
+        return read(&[format!("--{word}")], settings);
+    }
     let kind_of = |name: &str| {
         is_bool(name).map(|is_bool| match is_bool {
             true => FlagKind::Switch,

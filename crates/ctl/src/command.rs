@@ -36,7 +36,7 @@ mod txn;
 mod undo;
 mod usage;
 mod user;
-mod version;
+pub(crate) mod version;
 mod watch;
 
 use std::ffi::OsString;

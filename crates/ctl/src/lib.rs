@@ -53,3 +53,9 @@ pub use error::{CLOSED_PIPE, Error};
 pub use help::describe_commands;
 pub use program::run;
 pub use terminal::Terminal;
+
+/// What only connects the crates of ferrod. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::command::version::set_commit;
+}

@@ -24,7 +24,10 @@ pub fn run(
 ) -> u8 {
     let mut words = words.into_iter();
     let program = program_name(words.next());
-    let words: Vec<OsString> = words.collect();
+    let mut words: Vec<OsString> = words.collect();
+    if program == FERROCTL && words == ["--version"] {
+        words = vec!["version".into()];
+    }
     let outcome = run_command(program, &words, environment, &mut terminal);
     let outcome = outcome.and_then(|()| Ok(terminal.flush()?));
     match outcome {

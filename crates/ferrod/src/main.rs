@@ -18,9 +18,7 @@ const JOIN: JoinByDiscovery = |service, member, urls| {
 };
 
 fn main() -> ExitCode {
-    if let Some(commit) = option_env!("FERROD_CHECKOUT") {
-        ferrod_config::version::set_checkout(commit);
-    }
+    ferrod_config::version::set_checkout(ferrod_commit::short_hash());
     if let Some(code) = ferrod_proxy::run(std::env::args_os()) {
         return code;
     }

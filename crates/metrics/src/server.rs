@@ -82,6 +82,7 @@ pub struct ServerMetrics {
     id: IntGaugeVec,
     version: IntGaugeVec,
     go_version: IntGaugeVec,
+    build: IntGaugeVec,
     feature_enabled: IntGaugeVec,
     cluster_version: IntGaugeVec,
     last_cluster_version: Mutex<Option<String>>,
@@ -233,6 +234,7 @@ impl ServerMetrics {
                 "1 for the language runtime.",
                 &["server_go_version"],
             ),
+build: r.gauges("ferrod_build_info", "1 for the version and the commit of ferrod.", &["version", "commit"]),
             feature_enabled: gauges(
                 "feature_enabled",
                 "1 for a feature that is on.",
@@ -256,6 +258,12 @@ impl ServerMetrics {
     pub fn set_version(&self, version: &str, runtime: &str) {
         self.version.with_label_values(&[version]).set(1);
         self.go_version.with_label_values(&[runtime]).set(1);
+    }
+
+    /// Shows ferrod's own version and commit.
+    #[doc(hidden)]
+    pub fn set_build(&self, version: &str, commit: &str) {
+        self.build.with_label_values(&[version, commit]).set(1);
     }
 
     /// Shows whether a feature is on.

@@ -6,6 +6,7 @@ use crate::metadata::{Metadata, Package};
 
 /// Each crate with its allowed dependencies, which must come before it.
 const ARROWS: &[(&str, &[&str])] = &[
+    ("commit", &[]),
     ("env", &[]),
     ("proto", &[]),
     ("gateway", &["proto"]),
@@ -183,9 +184,17 @@ const ARROWS: &[(&str, &[&str])] = &[
 const PROGRAMS: &[(&str, &[&str])] = &[
     (
         "ferrod",
-        &["config", "discovery", "env", "logging", "proxy", "server"],
+        &[
+            "commit",
+            "config",
+            "discovery",
+            "env",
+            "logging",
+            "proxy",
+            "server",
+        ],
     ),
-    ("ferroctl", &["ctl", "env"]),
+    ("ferroctl", &["commit", "ctl", "env"]),
 ];
 
 /// Third-party crates, and the only crates that may depend on them.

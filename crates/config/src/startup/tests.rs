@@ -446,3 +446,9 @@ fn a_hint_follows_etcds_error() {
         assert!(text.ends_with(&format!("{error}; {}", lines[1])), "{text}");
     }
 }
+
+#[test]
+fn version_and_help_need_no_dashes() {
+    assert_eq!(message_of(&["version"]), message_of(&["--version"]));
+    assert_eq!(message_of(&["help"]), message_of(&["--help"]));
+}

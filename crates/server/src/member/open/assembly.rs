@@ -444,6 +444,7 @@ fn metrics(config: &Config, member: MemberId) -> Metrics {
     let server = &metrics.server;
     server.set_id(&member.to_string());
     server.set_version(version::ETCD_VERSION, version::runtime());
+    server.set_build(version::FERROD_VERSION, version::git_sha());
     metrics.process.set_runtime(version::runtime());
     for (name, stage, enabled) in config.gates.report() {
         server.set_feature(name, stage.as_str(), enabled);

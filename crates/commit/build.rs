@@ -1,5 +1,4 @@
-//! Tells the program its commit. This is not a part of a library, so that a new commit compiles
-//! nothing else again.
+//! Asks Git for the commit of the checkout.
 
 use std::path::Path;
 use std::process::Command;
@@ -7,7 +6,7 @@ use std::process::Command;
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     // An unpacked copy of the source may lie within some other repository.
-    if git(&["ls-files", "--full-name", "build.rs"]).as_deref() != Some("crates/ferrod/build.rs") {
+    if git(&["ls-files", "--full-name", "build.rs"]).as_deref() != Some("crates/commit/build.rs") {
         return;
     }
     for name in ["HEAD", "logs/HEAD"] {
