@@ -8,7 +8,7 @@ pub enum StartError {
     #[error("{0}")]
     Flags(String),
     /// An error that etcd detects only while it starts. Logged at level fatal as
-    /// `discovery failed`.
+    /// `failed to start the member`.
     #[error("{0}")]
     Start(String),
     /// A setting is given by a variable and by a flag. Logged at level fatal.

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use ferrod_gotext::internal::URL_HINT;
+use ferrod_logging::internal::tell_person;
 use ferrod_logging::{DeferredEvent, Level};
 
 use crate::command_line::{self, CommandLine};
@@ -202,7 +203,15 @@ impl Startup {
         }
         match start.outcome {
             Ok(config) => Ok((config, log)),
-            Err(_) => Err(ExitCode::from(1)),
+            Err(error) => {
+                tell_person(&match &error {
+                    StartError::Conflict { variable } => {
+                        format!("Error: both {variable} and its flag are set; remove one")
+                    }
+                    error => format!("Error: {error}"),
+                });
+                Err(ExitCode::from(1))
+            }
         }
     }
 
@@ -428,14 +437,14 @@ impl Reader<'_> {
         Ok(make::config(settings, parts))
     }
 
-    /// Adds the event with which etcd logs the error.
+    /// Adds the event that logs the error.
     fn log_start_error(&mut self, error: &StartError) {
         let event = match error {
             StartError::Flags(text) => {
                 DeferredEvent::new(Level::Warn, "failed to verify flags").field("error", text)
             }
             StartError::Start(text) => {
-                DeferredEvent::new(Level::Fatal, "discovery failed").field("error", text)
+                DeferredEvent::new(Level::Fatal, "failed to start the member").field("error", text)
             }
             StartError::Conflict { variable } => {
                 DeferredEvent::new(Level::Fatal, CONFLICT).field("environment-variable", variable)

@@ -6,8 +6,9 @@ use std::process::ExitCode;
 
 use ferrod_config::{ProcessInput, Startup};
 use ferrod_env::process::{disable_huge_pages, end_by_signal};
+use ferrod_logging::internal::tell_person;
 use ferrod_logging::{error_chain, fatal};
-use ferrod_server::{Ended, JoinByDiscovery};
+use ferrod_server::{Ended, Error, JoinByDiscovery};
 
 /// The server is no client of other clusters, so the way to a discovery service is handed in.
 const JOIN: JoinByDiscovery = |service, member, urls| {
@@ -39,10 +40,21 @@ fn main() -> ExitCode {
             ExitCode::SUCCESS
         }
         Err(error) => {
-            let error = error_chain(&error);
-            fatal!(error = %error, "discovery failed");
+            report(&error);
             log.flush();
             ExitCode::FAILURE
         }
     }
+}
+
+fn report(error: &Error) {
+    let cause = error_chain(error);
+    match error {
+        Error::Discovery(_) => fatal!(error = %cause, "discovery failed"),
+        Error::Start(_) => fatal!(error = %cause, "failed to start the member"),
+        Error::System { .. } | Error::Fatal(_) => {
+            fatal!(error = %cause, "stopping after a fatal error")
+        }
+    }
+    tell_person(&format!("Error: {cause}"));
 }

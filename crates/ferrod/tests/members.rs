@@ -1,6 +1,10 @@
-//! The server as real processes, with nothing that only some systems have.
+//! The server as real processes. This file uses nothing that only some systems have.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+#[cfg(unix)]
+#[path = "members/first_start.rs"]
+mod first_start;
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -38,13 +42,22 @@ fn free_ports<const MEMBERS: usize>() -> [Ports; MEMBERS] {
 }
 
 fn start(dir: &Path, ports: &[Ports], number: usize) -> Member {
+    let mut command = command(dir, ports, number);
+    Member {
+        process: command.stderr(Stdio::null()).spawn().unwrap(),
+        port: ports[number].0,
+    }
+}
+
+fn command(dir: &Path, ports: &[Ports], number: usize) -> Command {
     let url = |port: u16| format!("http://127.0.0.1:{port}");
     let (client, peer) = ports[number];
     let named = |(number, (_, peer)): (usize, &Ports)| format!("m{number}={}", url(*peer));
     let cluster: Vec<String> = ports.iter().enumerate().map(named).collect();
     let name = format!("m{number}");
     let file = dir.join("members.yaml");
-    let process = Command::new(env!("CARGO_BIN_EXE_ferrod"))
+    let mut command = Command::new(env!("CARGO_BIN_EXE_ferrod"));
+    command
         .args(
             file.exists()
                 .then(|| format!("--members-file={}", file.display())),
@@ -55,29 +68,28 @@ fn start(dir: &Path, ports: &[Ports], number: usize) -> Member {
         .arg(format!("--advertise-client-urls={}", url(client)))
         .arg(format!("--listen-peer-urls={}", url(peer)))
         .arg(format!("--initial-advertise-peer-urls={}", url(peer)))
-        .arg(format!("--initial-cluster={}", cluster.join(",")))
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
-    Member {
-        process,
-        port: client,
-    }
+        .arg(format!("--initial-cluster={}", cluster.join(",")));
+    command
 }
 
 /// The status and the body of the response, if there is one.
 fn ask(port: u16, method: &str, path: &str, value: &str) -> Option<(u16, String)> {
-    let mut connection = TcpStream::connect(("127.0.0.1", port)).ok()?;
     let length = value.len();
     let request = format!(
         "{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{value}"
     );
-    connection.write_all(request.as_bytes()).ok()?;
-    let mut response = String::new();
-    connection.read_to_string(&mut response).ok()?;
+    let response = send(port, &request)?;
     let status = response.split(' ').nth(1)?.parse().ok()?;
     let (_, body) = response.split_once("\r\n\r\n")?;
     Some((status, body.to_owned()))
+}
+
+fn send(port: u16, request: &str) -> Option<String> {
+    let mut connection = TcpStream::connect(("127.0.0.1", port)).ok()?;
+    connection.write_all(request.as_bytes()).ok()?;
+    let mut response = String::new();
+    connection.read_to_string(&mut response).ok()?;
+    Some(response)
 }
 
 /// Repeats a request until it succeeds.

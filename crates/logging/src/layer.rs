@@ -30,7 +30,7 @@ pub struct LogLayer {
     /// The journal limits the rate itself, and its entries have no stack traces.
     to_journal: bool,
     sampler: Mutex<Sampler>,
-    queue: Queue,
+    pub(crate) queue: Queue,
 }
 
 impl LogLayer {

@@ -49,6 +49,7 @@ mod rotation;
 mod sampler;
 mod settings;
 mod sink;
+mod terminal;
 mod timestamp;
 mod value;
 
@@ -61,6 +62,12 @@ pub use rotation::Rotation;
 pub use settings::{LogFormat, LogSettings, Output};
 pub use sink::{Error, Log, start};
 pub use value::{Json, error_chain, json, lazy};
+
+/// What only connects the crates of ferrod. Any release may change it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::terminal::tell_person;
+}
 
 /// Logs at level `fatal`, with the syntax of `tracing::error!`. The caller ends the process.
 #[macro_export]

@@ -20,6 +20,8 @@ pub(crate) struct QueuedLine {
 
 pub(crate) enum Message {
     Line(QueuedLine),
+    /// Text for standard error, whatever the outputs are.
+    Plain(String),
     /// Asks for an answer when all earlier lines are written.
     Flush(Sender<()>),
 }
@@ -28,6 +30,7 @@ impl std::fmt::Debug for Message {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Message::Line(entry) => entry.fmt(f),
+            Message::Plain(text) => text.fmt(f),
             Message::Flush(_) => f.write_str("Flush"),
         }
     }
@@ -58,6 +61,11 @@ impl Queue {
         if !sent {
             self.dropped.fetch_add(1, Ordering::Relaxed);
         }
+    }
+
+    pub(crate) fn push_plain(&self, text: String) {
+        // Nobody would find it in a log that is this far behind.
+        let _full = self.sender.try_send(Message::Plain(text));
     }
 
     /// How many lines were dropped since the last call.

@@ -1,6 +1,6 @@
 //! The thread that writes the log.
 
-use std::io;
+use std::io::{self, Write as _};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
@@ -122,6 +122,9 @@ fn write_lines(receiver: &Receiver<Message>, destinations: &mut [Destination]) {
                     let _ = destination.write(&entry);
                 }
             }
+            Message::Plain(text) => {
+                let _closed = io::stderr().write_all(text.as_bytes());
+            }
             Message::Flush(done) => {
                 // The sender may have stopped waiting.
                 let _ = done.send(());
@@ -144,7 +147,7 @@ pub(crate) fn captured(settings: &LogSettings) -> (LogLayer, impl FnMut() -> Vec
             .try_iter()
             .filter_map(|message| match message {
                 Message::Line(entry) => Some(entry.line),
-                Message::Flush(_) => None,
+                Message::Plain(_) | Message::Flush(_) => None,
             })
             .collect()
     };

@@ -4,6 +4,7 @@
 mod accept;
 mod connection;
 mod counted_page;
+mod front_page;
 mod runtimes;
 mod start_gate;
 

@@ -262,15 +262,15 @@ pub(super) fn faults(metadata: &Metadata) -> Vec<String> {
 
 fn faults_of(package: &Package) -> Vec<String> {
     let name = short(&package.name);
+    let libraries: Vec<&str> = ARROWS.iter().map(|(n, _)| *n).collect();
     let Some(position) = ARROWS.iter().position(|(n, _)| *n == name) else {
         return match PROGRAMS.iter().find(|(n, _)| *n == package.name) {
-            Some((_, allowed)) => check(package, allowed, &[]),
+            Some((_, allowed)) => check(package, allowed, &libraries),
             None => vec![format!("{} is not in the table of crates", package.name)],
         };
     };
     // Tests of a crate may use any crate before it in the table, which cannot create a cycle.
-    let above: Vec<&str> = ARROWS[..=position].iter().map(|(n, _)| *n).collect();
-    check(package, ARROWS[position].1, &above)
+    check(package, ARROWS[position].1, &libraries[..=position])
 }
 
 fn check(package: &Package, allowed: &[&str], in_tests: &[&str]) -> Vec<String> {

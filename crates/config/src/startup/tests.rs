@@ -173,7 +173,7 @@ fn errors_during_the_start_are_fatal() {
     assert!(matches!(start.outcome, Err(StartError::Start(_))));
     assert_eq!(
         events_of(&start).last().unwrap(),
-        r#"fatal discovery failed {"error":"error parsing CompactionRetention: time: invalid duration \"x\"; expected a duration in ms, s, m or h, such as 30s or 1h30m"}"#
+        r#"fatal failed to start the member {"error":"error parsing CompactionRetention: time: invalid duration \"x\"; expected a duration in ms, s, m or h, such as 30s or 1h30m"}"#
     );
 }
 

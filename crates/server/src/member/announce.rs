@@ -1,5 +1,7 @@
 //! Publishes this member in the cluster and in the log of the process.
 
+mod greeting;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +16,7 @@ use ferrod_replica::CompletionQueue;
 
 use super::open::texts;
 use ferrod_engine::Engine;
+pub(super) use greeting::invite;
 
 const SNAPSHOT_POLL: Duration = Duration::from_millis(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -61,15 +64,6 @@ pub(super) fn server(engine: &Engine) {
         "cluster-id" = cluster,
         "cluster-version" = decided.unwrap_or_else(|| "to_be_decided".to_owned()),
         "starting etcd server"
-    );
-}
-
-/// Logs how to connect to the new member.
-pub(super) fn invite(config: &Config) {
-    let endpoints = texts(&config.advertise_client_urls).join(",");
-    tracing::info!(
-        "try" = %format!("ferroctl --endpoints={endpoints} put greeting hello"),
-        "talk to this member with ferroctl, etcdctl or any other client of etcd"
     );
 }
 

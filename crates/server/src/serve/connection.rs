@@ -23,6 +23,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::counted_page::counted;
+use super::front_page;
 use super::start_gate::{StartGate, TLS_HANDSHAKE};
 use crate::http_api::web_socket::{self, SessionSlot};
 use crate::http_api::{self, ByDefault, HttpState, Interfaces, Origins};
@@ -251,7 +252,9 @@ impl ConnectionServer {
             let (serving, worker, client) = (self.clone(), worker.clone(), client.clone());
             let call = OpenCall::begin(&activity);
             let response = match &closed {
-                Some((gate, stop)) if gate.holds(request.uri()) => {
+                Some((gate, stop))
+                    if gate.holds(request.uri()) && !front_page::is_requested(&request) =>
+                {
                     let answer = async move { serving.answer(worker, client, request).await };
                     Either::Right(once_open(StartGate::clone(gate), stop.clone(), answer).boxed())
                 }
@@ -342,6 +345,9 @@ impl ConnectionServer {
             ListenerKind::ClientCalls => return reply::page(not_found()),
             ListenerKind::Metrics => PageSet::Metrics,
         };
+        if front_page::is_requested(&request) {
+            return reply::page(front_page::redirect());
+        }
         let path = request.uri().path();
         let is_for_api = match place {
             PageSet::Clients | PageSet::ClientsWithTls => self.interfaces.serve(path),
