@@ -87,6 +87,36 @@ impl Gate {
         }
     }
 
+    /// What the gate does in ferrod, for the help text and the manual.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn help(self) -> &'static str {
+        match self {
+            Gate::CompactHashCheck => {
+                "Compare the members' compaction hashes. If set explicitly, a difference raises CORRUPT."
+            }
+            Gate::InitialCorruptCheck => {
+                "Compare all data with the other members at a restart, and exit if they differ."
+            }
+            Gate::LeaseCheckpoint => {
+                "Replicate the remaining time of long leases, so that a new leader does not reset it."
+            }
+            Gate::PriorityRequest => {
+                "Give lease revocations priority when too many writes are waiting."
+            }
+            Gate::SetMemberLocalAddr => {
+                "Connect to other members from an IP address in --initial-advertise-peer-urls."
+            }
+            Gate::StopGRPCServiceOnDefrag => {
+                "Report NOT_SERVING to gRPC health checks during a defragmentation."
+            }
+            Gate::LeaseCheckpointPersist => {
+                "Has no effect: lease checkpoints are always stored. Requires LeaseCheckpoint."
+            }
+            Gate::FastLeaseKeepAlive | Gate::TxnModeWriteWithSharedBuffer => "Has no effect.",
+        }
+    }
+
     /// The default of etcd, except for `CompactHashCheck`: ferrod always looks for members that
     /// differ.
     fn default_value(self) -> bool {

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use crate::flags::{FLAGS, Field, FileKey, FlagGroup};
 use crate::options::Options;
+use crate::{FeatureGates, Gate};
 
 /// The usage, printed to standard error for `--help` and after an error in the flags.
 pub(crate) const USAGE: &str = "\
@@ -101,7 +102,7 @@ pub fn describe_flags() -> Vec<FlagDescription> {
     described
 }
 
-/// The list of all flags with their defaults.
+/// The list of all flags and feature gates with their defaults.
 pub(crate) fn flags_text() -> String {
     let mut text = String::new();
     for group in describe_flags().chunk_by(|one, next| one.group == next.group) {
@@ -116,6 +117,12 @@ pub(crate) fn flags_text() -> String {
         }
     }
     text.push_str("\nUnsafe features can void the server's usual guarantees.\n");
+    text.push_str("\nFeature gates:\n");
+    for gate in Gate::ALL {
+        let (stage, help) = (gate.stage().as_str(), gate.help());
+        let default = FeatureGates::default().is_enabled(gate);
+        text += &format!("  {gate}=true|false ({stage} - default={default})\n    {help}\n");
+    }
     text
 }
 

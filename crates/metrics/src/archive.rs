@@ -16,9 +16,9 @@ pub struct ArchiveMetrics {
     pub enabled: IntGauge,
     /// 1 on the member that ships the log.
     pub shipping: IntGauge,
-    /// The oldest moment of the current window, in seconds since 1970.
+    /// The oldest point in time of the current window, in seconds since 1970.
     pub window_start_timestamp_seconds: IntGauge,
-    /// The newest moment of the current window, in seconds since 1970.
+    /// The newest point in time of the current window, in seconds since 1970.
     pub window_end_timestamp_seconds: IntGauge,
     /// The oldest revision of the current window.
     pub window_start_revision: IntGauge,
@@ -79,11 +79,11 @@ impl ArchiveMetrics {
             ),
             window_start_timestamp_seconds: r.gauge(
                 "ferrod_backup_window_start_timestamp_seconds",
-                "Oldest moment of the current restorable window, or 0.",
+                "Oldest point in time of the current restorable window, or 0.",
             ),
             window_end_timestamp_seconds: r.gauge(
                 "ferrod_backup_window_end_timestamp_seconds",
-                "Newest moment of the current restorable window, or 0.",
+                "Newest point in time of the current restorable window, or 0.",
             ),
             window_start_revision: r.gauge(
                 "ferrod_backup_window_start_revision",

@@ -30,6 +30,7 @@ mod autopilot;
 mod backup;
 mod buckets;
 mod compat;
+mod description;
 mod disk;
 mod go_runtime;
 mod grpc;
@@ -83,6 +84,7 @@ pub use watch::WatchSending;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::autopilot::AutopilotMetrics;
+    pub use crate::description::{MetricDescription, describe_metrics};
     pub use crate::outage::{Outage, OutageMetrics};
     pub use crate::queue::QueueMetrics;
     pub use crate::quota::QuotaMetrics;

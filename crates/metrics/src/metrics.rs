@@ -87,29 +87,33 @@ impl Metrics {
     #[must_use]
     pub fn new(options: MetricsOptions) -> Metrics {
         let registry = Registry::new();
-        let r = Registrar(&registry);
+        let registrar = Registrar(&|metric| registry.register(metric));
+        Metrics::with(&registrar, registry.clone(), options)
+    }
+
+    pub(crate) fn with(r: &Registrar<'_>, registry: Registry, options: MetricsOptions) -> Metrics {
         Metrics {
-            server: ServerMetrics::new(&r),
-            disk: DiskMetrics::new(&r),
-            network: NetworkMetrics::new(&r),
-            mvcc: MvccMetrics::new(&r),
-            lease: LeaseMetrics::new(&r),
-            snapshot: SnapshotMetrics::new(&r),
-            backup: BackupMetrics::new(&r),
-            archive: ArchiveMetrics::new(&r),
-            audit: AuditMetrics::new(&r),
-            watch_sending: WatchSending::new(&r),
-            grpc: GrpcMetrics::new(&r, options.extensive),
-            process: ProcessMetrics::new(&r),
-            longest_step: LongestStep::new(&r),
-            proxy: ProxyMetrics::new(&r),
-            scrape: ScrapeMetrics::new(&r),
+            server: ServerMetrics::new(r),
+            disk: DiskMetrics::new(r),
+            network: NetworkMetrics::new(r),
+            mvcc: MvccMetrics::new(r),
+            lease: LeaseMetrics::new(r),
+            snapshot: SnapshotMetrics::new(r),
+            backup: BackupMetrics::new(r),
+            archive: ArchiveMetrics::new(r),
+            audit: AuditMetrics::new(r),
+            watch_sending: WatchSending::new(r),
+            grpc: GrpcMetrics::new(r, options.extensive),
+            process: ProcessMetrics::new(r),
+            longest_step: LongestStep::new(r),
+            proxy: ProxyMetrics::new(r),
+            scrape: ScrapeMetrics::new(r),
             latency: LatencyHistory::default(),
-            outage: OutageMetrics::new(&r),
-            queue: QueueMetrics::new(&r),
-            quota: QuotaMetrics::new(&r),
-            autopilot: AutopilotMetrics::new(&r),
-            _always_zero: AlwaysZero::new(&r),
+            outage: OutageMetrics::new(r),
+            queue: QueueMetrics::new(r),
+            quota: QuotaMetrics::new(r),
+            autopilot: AutopilotMetrics::new(r),
+            _always_zero: AlwaysZero::new(r),
             registry,
         }
     }

@@ -3,26 +3,28 @@
 use prometheus::core::Collector;
 use prometheus::{
     Counter, Gauge, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec,
-    IntGauge, IntGaugeVec, Opts, Registry,
+    IntGauge, IntGaugeVec, Opts,
 };
 
 /// Makes metrics and registers them in one go.
 ///
 /// Nothing here returns an error: names and labels are constants of this crate, so the first test
 /// finds a mistake in them.
-pub(crate) struct Registrar<'r>(pub(crate) &'r Registry);
+pub(crate) struct Registrar<'r>(
+    pub(crate) &'r dyn Fn(Box<dyn Collector>) -> prometheus::Result<()>,
+);
 
 const UNIQUE: &str = "names are well formed and registered once";
 
 impl Registrar<'_> {
     fn add<C: Collector + Clone + 'static>(&self, metric: prometheus::Result<C>) -> C {
         let metric = metric.expect(UNIQUE);
-        self.0.register(Box::new(metric.clone())).expect(UNIQUE);
+        self.collector(metric.clone());
         metric
     }
 
     pub(crate) fn collector(&self, collector: impl Collector + 'static) {
-        self.0.register(Box::new(collector)).expect(UNIQUE);
+        (self.0)(Box::new(collector)).expect(UNIQUE);
     }
 
     pub(crate) fn counter(&self, name: &str, help: &str) -> IntCounter {

@@ -50,7 +50,7 @@ mod tests {
 
     #[test]
     fn a_step_is_shown_for_a_minute() {
-        let longest = LongestStep::new(&Registrar(&prometheus::Registry::new()));
+        let longest = LongestStep::new(&Registrar(&|_| Ok(())));
         let shown = [(0, 2), (10, 5), (20, 3), (69, 0), (70, 0), (80, 0)].map(|(now, took)| {
             longest.observe(Duration::from_secs(now), Duration::from_secs(took));
             longest.seconds.get()

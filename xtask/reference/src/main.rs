@@ -1,8 +1,8 @@
 //! Writes the man pages and the completion scripts below the folder of a package, which is its only
 //! argument.
 //!
-//! Its tests compare the reference pages in `docs/` with the same tables of flags, and with the alert
-//! rules. `UPDATE_EXPECT=1 cargo test -p ferrod-reference` rewrites the pages.
+//! Its tests compare the reference pages in `docs/` with the same tables of flags, the metrics and the
+//! alert rules. `UPDATE_EXPECT=1 cargo test -p ferrod-reference` rewrites the pages.
 
 mod commands;
 mod completions;

@@ -4,7 +4,8 @@ use std::path::Path;
 
 use clap::{Arg, Command};
 use expect_test::expect_file;
-use ferrod_config::{FlagDescription, describe_flags};
+use ferrod_config::{FeatureGates, FlagDescription, Gate, describe_flags};
+use ferrod_metrics::internal::describe_metrics;
 use saphyr::{LoadableYamlNode, Yaml};
 
 use crate::commands;
@@ -131,6 +132,12 @@ fn the_page_of_the_server_has_all_flags() {
         );
         page.extend(group.iter().map(server_flag));
     }
+    page += "\n## Feature gates\n\n| Gate | Stage | Default | Description |\n|---|---|---|---|\n";
+    for gate in Gate::ALL {
+        let (stage, help) = (gate.stage().as_str().to_lowercase(), text(gate.help()));
+        let default = FeatureGates::default().is_enabled(gate);
+        page += &format!("| `{gate}` | {stage} | `{default}` | {help} |\n");
+    }
     for proxy in commands::of_ferrod().get_subcommands() {
         let (name, about) = (proxy.get_name(), proxy.get_about().unwrap());
         page += &format!("\n## ferrod {name} start\n\n{about}. See [Proxies](proxies.md).\n");
@@ -185,4 +192,34 @@ fn the_page_of_the_alerts_has_all_rules() {
         );
     }
     compare("alerts.md", &page);
+}
+
+#[test]
+fn the_page_of_the_metrics_has_all_metrics() {
+    let (mut rest, mut page) = (describe_metrics(), String::new());
+    let zeros = rest.extract_if(.., |metric| metric.help.starts_with("Always zero"));
+    let zeros: Vec<String> = zeros
+        .map(|metric| format!("- `{}`\n", metric.name))
+        .collect();
+    for (title, prefix) in [
+        ("Only in ferrod", "ferrod_"),
+        ("As in etcd", "etcd_"),
+        ("gRPC and the process", ""),
+    ] {
+        page += &format!(
+            "\n## {title}\n\n| Metric | Type | Labels | Description |\n|---|---|---|---|\n"
+        );
+        for metric in rest.extract_if(.., |metric| metric.name.starts_with(prefix)) {
+            let labels: Vec<String> = metric.labels.iter().map(|label| code(label)).collect();
+            page += &format!(
+                "| `{}` | {} | {} | {} |\n",
+                metric.name,
+                metric.kind,
+                labels.join(", "),
+                text(&metric.help)
+            );
+        }
+    }
+    page += "\n## Always zero\n\nThese exist only because tools for etcd expect them.\n\n";
+    compare("metrics.md", &(page + &zeros.concat()));
 }

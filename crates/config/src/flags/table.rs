@@ -129,7 +129,7 @@ pub(crate) const FLAGS: &[Flag] = &[
     flag("max-cluster-level", FlagGroup::Clustering, Field::Unsigned(|o| &mut o.max_cluster_level),
         "Highest level that the cluster may be raised to (0 means no limit). Set it during an upgrade to\nkeep a rollback possible. Applies even with --config-file."),
     flag("max-cluster-version", FlagGroup::Clustering, Field::Text(|o| &mut o.max_cluster_version),
-        "Highest version that the cluster may be raised to: 3.6 or 3.7. Set it to 3.6 on all members to keep\nthe way back to etcd 3.6 open. Applies even with --config-file."),
+        "Highest version that the cluster may be raised to: 3.6 or 3.7. Set it to 3.6 on all members to keep\na rollback to etcd 3.6 possible. Applies even with --config-file."),
     flag("pre-vote", FlagGroup::Clustering, Field::Bool(|o| &mut o.pre_vote),
         "Check that an election can be won before starting it, so that a member that was cut off does not\ndisrupt the leader."),
     flag("auto-compaction-retention", FlagGroup::Clustering, Field::Text(|o| &mut o.auto_compaction_retention),
@@ -290,7 +290,7 @@ pub(crate) const FLAGS: &[Flag] = &[
     flag("max-learners", FlagGroup::Tuning, Field::Signed(|o| &mut o.max_learners),
         "Maximum number of learners in the cluster."),
     flag("feature-gates", FlagGroup::Tuning, Field::Gates(|o| &mut o.feature_gates),
-        "Feature gates to enable or disable, as name=true,name=false."),
+        "Feature gates to enable or disable, as name=true,name=false. AllAlpha and AllBeta stand for all\ngates of that stage."),
     // Unsafe.
     flag("force-new-cluster", FlagGroup::Unsafe, Field::Bool(|o| &mut o.force_new_cluster),
         "Remove all other members and continue as a single-member cluster with the existing data. For\ndisaster recovery: use it for one start only."),

@@ -14,7 +14,7 @@ pub(crate) struct BackupGroup {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BackupCommand {
-    /// Writes one moment of a continuous backup as a snapshot file, which etcdutl can restore
+    /// Writes a point in time from a continuous backup as a snapshot file, which etcdutl can restore
     #[command(override_usage = "export <url> <filename> [options]")]
     Export(BackupExport),
     /// Lists the windows of time and revisions that can be restored
@@ -23,13 +23,13 @@ pub(crate) enum BackupCommand {
     /// Makes the running cluster write a full backup to its bucket, and waits for it
     #[command(override_usage = "now [options]")]
     Now(BackupNow),
-    /// Creates a new data directory from one moment of a continuous backup
+    /// Creates a new data directory from a continuous backup (point-in-time recovery)
     #[command(override_usage = "restore <url> --data-dir {output dir} [options]")]
     Restore(BackupRestore),
     /// Declares that the cluster of a generation or branch is gone, so that it is only restored by name
     #[command(override_usage = "retire <url> {--generation N | --branch ID} [options]")]
     Retire(BackupRetire),
-    /// Restores one moment into a temporary directory, to show that it can be restored
+    /// Restores a point in time into a temporary directory, to show that it can be restored
     #[command(override_usage = "verify <url> [options]")]
     Verify(BackupVerify),
 }

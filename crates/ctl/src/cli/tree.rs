@@ -103,7 +103,15 @@ pub(crate) fn tree(program: &'static str) -> clap::Command {
             // Only the commands that lock files have it. Elsewhere it would look like the time
             // limit of a call.
             tree.mut_subcommands(|command| match command.get_name() {
-                "defrag" => command.args(timeout.clone().map(|flag| flag.hide(true))),
+                "defrag" if program == ETCDCTL => {
+                    command.args(timeout.clone().map(|flag| flag.hide(true)))
+                }
+                "defrag" => command
+                    .about(
+                        "Defragments the member at each endpoint, or a stopped one with --data-dir",
+                    )
+                    .mut_arg("data_dir", |flag| flag.hide(false))
+                    .args(timeout.clone()),
                 "hashkv" => command.args(timeout.clone()),
                 // etcdctl had the others before version 3.6.
                 "snapshot" if program == ETCDCTL => command.mut_subcommands(|command| {
