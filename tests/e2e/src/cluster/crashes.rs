@@ -1,13 +1,8 @@
 //! Kills one member after the other at its failpoints, while the others continue.
 
-use std::time::Duration;
-
 use anyhow::Result;
-use ferrod_harness::Cluster;
 use ferrod_harness::clock::poll;
-
-/// How long a member may take to come to a place that it passes all the time.
-const SOON: Duration = Duration::from_millis(1500);
+use ferrod_harness::{Cluster, PATIENCE};
 
 /// Failpoints that each write reaches, on all members.
 const OF_ALL: [&str; 15] = [
@@ -45,7 +40,10 @@ pub(super) async fn bring(cluster: &mut Cluster) -> Result<()> {
 async fn die(cluster: &mut Cluster, member: usize, name: &str) -> Result<()> {
     // The member may crash before it has responded. Only the crash matters.
     let _answered = cluster.setup(member).set_failpoint(name, "panic").await;
-    let died = poll(SOON, async || (!cluster.is_running(member)).then_some(())).await;
+    let died = poll(PATIENCE, async || {
+        (!cluster.is_running(member)).then_some(())
+    })
+    .await;
     anyhow::ensure!(died.is_some(), "member {member} never came to {name}");
     cluster.kill(member)?;
     cluster.restart(member).await?;
