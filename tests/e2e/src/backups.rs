@@ -10,15 +10,13 @@ mod slow_client;
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use ferrod_harness::binaries;
 use ferrod_harness::clock::poll;
 use ferrod_harness::programs::{restore, tool};
+use ferrod_harness::stored_data::StoredData;
 use ferrod_harness::users_and_roles::UsersAndRoles;
 use ferrod_harness::{Client, PATIENCE, Program, Setup, block_on};
-use ferrod_proto::etcdserverpb::{
-    HashKvRequest, LeaseLeasesRequest, LeaseTimeToLiveRequest, RangeRequest,
-};
 use serde::Deserialize;
 
 use history::History;
@@ -101,10 +99,11 @@ async fn run_seed(options: &Options, seed: u64, saver: &Path) -> Result<String> 
     let etcdutl = binaries::etcd("etcdutl")?;
     let status = tool(&etcdutl, &["snapshot", "status", file_name, "-w", "json"])?;
     let status: SnapshotStatus = serde_json::from_str(&status)?;
-    let wanted = StoredData::read(&client, &history).await?;
+    let revisions = history.comparable_revisions();
+    let wanted = StoredData::read_with_hashes(&source.setup().endpoint(), &revisions).await?;
     ensure!(
         (status.revision, status.total_key, status.version.as_str())
-            == (wanted.revision, wanted.rows.len() as u64, "3.7.0"),
+            == (wanted.revision(), wanted.keys() as u64, "3.7.0"),
         "{status:?}"
     );
     ensure!(status.total_size + 32 == std::fs::metadata(&file)?.len());
@@ -114,71 +113,16 @@ async fn run_seed(options: &Options, seed: u64, saver: &Path) -> Result<String> 
         let restored = Setup::new(program, &folder.path().join(name))?;
         restore(&restorer, &file, &restored)?;
         let restored = restored.start()?;
-        let client = Client::connect(&restored.setup().endpoint()).await?;
+        let endpoint = restored.setup().endpoint();
+        let read = async || StoredData::read_with_hashes(&endpoint, &revisions).await;
         // etcd may have to finish a compaction first.
-        let same = poll(PATIENCE, async || {
-            let got = StoredData::read(&client, &history).await.ok()?;
-            (got == wanted).then_some(())
-        });
-        if same.await.is_none() {
-            let got = StoredData::read(&client, &history).await?;
-            bail!("{restorer:?} has restored {got:#?}\ninstead of {wanted:#?}");
-        }
+        poll(PATIENCE, async || wanted.compare(&read().await.ok()?).ok()).await;
+        let same = wanted.compare(&read().await?);
+        same.with_context(|| format!("restored by {restorer:?}"))?;
     }
     Ok(format!(
-        "{} keys, {} leases and {} revisions came back",
-        wanted.rows.len(),
-        wanted.leases.len(),
-        wanted.hashes.len()
+        "{} keys and {} revisions came back",
+        wanted.keys(),
+        revisions.len()
     ))
-}
-
-/// Everything that must survive a backup.
-#[derive(Debug, PartialEq)]
-struct StoredData {
-    revision: i64,
-    /// The key-values now.
-    rows: Vec<ferrod_proto::mvccpb::KeyValue>,
-    /// Hash and compacted revision at some revisions.
-    hashes: Vec<(i64, u32, i64)>,
-    /// Id, TTL and keys of each lease.
-    leases: Vec<(i64, i64, Vec<bytes::Bytes>)>,
-    users: UsersAndRoles,
-}
-
-impl StoredData {
-    async fn read(client: &Client, history: &History) -> Result<StoredData> {
-        let all = RangeRequest {
-            key: b"\0".as_slice().into(),
-            range_end: b"\0".as_slice().into(),
-            ..Default::default()
-        };
-        let now = client.kv().range(all).await?.into_inner();
-        let mut hashes = Vec::new();
-        for revision in history.comparable_revisions() {
-            let request = HashKvRequest { revision };
-            let hash = client.maintenance().hash_kv(request).await?.into_inner();
-            hashes.push((revision, hash.hash, hash.compact_revision));
-        }
-        let mut leases = Vec::new();
-        let listed = client.lease().lease_leases(LeaseLeasesRequest {}).await?;
-        for lease in listed.into_inner().leases {
-            let request = LeaseTimeToLiveRequest {
-                id: lease.id,
-                keys: true,
-            };
-            let found = client.lease().lease_time_to_live(request).await?;
-            let mut found = found.into_inner();
-            found.keys.sort();
-            leases.push((found.id, found.granted_ttl, found.keys));
-        }
-        leases.sort();
-        Ok(StoredData {
-            revision: now.header.context("an answer has a header")?.revision,
-            rows: now.kvs,
-            hashes,
-            leases,
-            users: UsersAndRoles::read(client).await?,
-        })
-    }
 }

@@ -12,9 +12,8 @@ use std::process::{Command, Output};
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::binaries;
+use ferrod_harness::stored_data::StoredData;
 use ferrod_harness::{Cluster, Member, Program, Setup, block_on, run_test};
-
-use content::Content;
 
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
@@ -149,8 +148,8 @@ fn restore(tool: &Path, backup: &Path, setup: &Setup, flags: &[&str]) -> Result<
     succeed(tool, &words).map(drop)
 }
 
-fn content_of(member: &Member) -> Result<Content> {
-    block_on(Content::read(&member.setup().endpoint()))
+fn content_of(member: &Member) -> Result<StoredData> {
+    block_on(StoredData::read_at(&member.setup().endpoint()))
 }
 
 /// etcd and ferrod, each from the same backup by its own tool, serve the same.
@@ -173,8 +172,12 @@ fn restored(programs: &Programs, folder: &Path, backup: &Path, flags: &[&str]) -
         member.stop()?;
         contents.push([before, after]);
     }
-    content::compare(&contents[0][0], &contents[1][0]).context("after a restore")?;
-    content::compare(&contents[0][1], &contents[1][1]).context("after a restore and a put")
+    contents[0][0]
+        .compare(&contents[1][0])
+        .context("after a restore")?;
+    contents[0][1]
+        .compare(&contents[1][1])
+        .context("after a restore and a put")
 }
 
 /// Each of three members restores the same backup, and together they serve it.
@@ -186,15 +189,17 @@ fn restored_cluster(programs: &Programs, folder: &Path, backup: &Path) -> Result
     block_on(async {
         cluster.start_all().await?;
         content::put(&cluster.setup(0).endpoint(), "together").await?;
-        let wanted = Content::read(&cluster.setup(0).endpoint()).await?;
+        let wanted = StoredData::read_at(&cluster.setup(0).endpoint()).await?;
         all_have(&cluster, &wanted).await
     })
 }
 
-async fn all_have(cluster: &Cluster, wanted: &Content) -> Result<()> {
+async fn all_have(cluster: &Cluster, wanted: &StoredData) -> Result<()> {
     for member in cluster.members() {
-        let got = Content::read(&cluster.setup(member).endpoint()).await?;
-        content::compare(wanted, &got).with_context(|| format!("at member {member}"))?;
+        let got = StoredData::read_at(&cluster.setup(member).endpoint()).await?;
+        wanted
+            .compare(&got)
+            .with_context(|| format!("at member {member}"))?;
     }
     Ok(())
 }
@@ -242,7 +247,9 @@ fn migrated(programs: &Programs, folder: &Path, seed: u64) -> Result<()> {
 
     succeed(&programs.ferroctl, &migrate)?;
     let member = ferrod.start()?;
-    content::compare(&wanted, &content_of(&member)?).context("after a migration")?;
+    wanted
+        .compare(&content_of(&member)?)
+        .context("after a migration")?;
     member.stop()?;
     Ok(())
 }
@@ -259,7 +266,7 @@ fn restored_and_migrated(programs: &Programs, folder: &Path, backup: &Path) -> R
     let migrate = ["migrate", "--data-dir", text(&data_dir)?];
     succeed(&programs.ferroctl, &migrate)?;
     let member = setup.program(programs.ferrod.clone()).start()?;
-    let same = content::compare(&wanted, &content_of(&member)?);
+    let same = wanted.compare(&content_of(&member)?);
     same.context("after a restore and a migration")?;
     member.stop()?;
     Ok(())
@@ -270,7 +277,7 @@ fn migrated_cluster(programs: &Programs) -> Result<()> {
     run_test(async |folder| {
         let mut cluster = Cluster::start(programs.source.clone(), folder, 3).await?;
         content::fill(&cluster.setup(0).endpoint(), 7).await?;
-        let wanted = Content::read(&cluster.setup(0).endpoint()).await?;
+        let wanted = StoredData::read_at(&cluster.setup(0).endpoint()).await?;
         cluster.kill_all()?;
         for member in cluster.members() {
             let data_dir = cluster.setup(member).data_dir();

@@ -4,8 +4,8 @@ use anyhow::{Context, Result};
 use ferrod_proto::authpb::{Permission, permission};
 use ferrod_proto::etcdserverpb::auth_client::AuthClient;
 use ferrod_proto::etcdserverpb::{
-    AuthRoleAddRequest, AuthRoleGetRequest, AuthRoleGrantPermissionRequest, AuthRoleListRequest,
-    AuthUserAddRequest, AuthUserGetRequest, AuthUserGrantRoleRequest, AuthUserListRequest,
+    AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest,
+    AuthUserGrantRoleRequest,
 };
 
 use crate::Client;
@@ -46,20 +46,15 @@ impl UsersAndRoles {
     }
 
     /// Reads all of them.
-    pub async fn read(client: &Client) -> Result<UsersAndRoles> {
-        let mut auth = AuthClient::new(client.channel());
+    pub(crate) async fn read(client: &ferrod_client::Client) -> Result<UsersAndRoles> {
         let (mut users, mut roles) = (Vec::new(), Vec::new());
-        let listed = auth.user_list(AuthUserListRequest {}).await?;
-        for name in listed.into_inner().users {
-            let request = AuthUserGetRequest { name: name.clone() };
-            let found = auth.user_get(request).await.context("a listed user")?;
-            users.push((name, found.into_inner().roles));
+        for name in client.user_list().await?.users {
+            let found = client.user_get(&name).await.context("a listed user")?;
+            users.push((name, found.roles));
         }
-        let listed = auth.role_list(AuthRoleListRequest {}).await?;
-        for role in listed.into_inner().roles {
-            let request = AuthRoleGetRequest { role: role.clone() };
-            let found = auth.role_get(request).await.context("a listed role")?;
-            roles.push((role, found.into_inner().perm));
+        for role in client.role_list().await?.roles {
+            let found = client.role_get(&role).await.context("a listed role")?;
+            roles.push((role, found.perm));
         }
         Ok(UsersAndRoles { users, roles })
     }

@@ -1,96 +1,16 @@
-//! Random histories, and what a client sees of them.
+//! Random histories.
 
-use std::collections::BTreeMap;
-
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use ferrod_harness::Client;
 use ferrod_harness::users_and_roles::UsersAndRoles;
 use ferrod_proto::etcdserverpb::{
-    CompactionRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest, LeaseLeasesRequest,
-    LeaseRevokeRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
-    request_op::Request,
+    CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest,
+    RangeRequest, RequestOp, TxnRequest, request_op::Request,
 };
-use ferrod_proto::mvccpb::KeyValue;
 
 /// Transactions of a history.
 const CHANGES: usize = 400;
 const KEYS: usize = 60;
-
-/// Everything that a client sees, except for ids and times.
-#[derive(Debug, PartialEq)]
-pub(crate) struct Content {
-    revision: i64,
-    hash: u32,
-    compact_revision: i64,
-    kvs: Vec<KeyValue>,
-    /// Time to live and keys of each lease.
-    leases: BTreeMap<i64, (i64, Vec<Vec<u8>>)>,
-    users: UsersAndRoles,
-}
-
-impl Content {
-    pub(crate) async fn read(endpoint: &str) -> Result<Content> {
-        let client = Client::connect(endpoint).await?;
-        let all = RangeRequest {
-            key: b"\0".as_slice().into(),
-            range_end: b"\0".as_slice().into(),
-            ..RangeRequest::default()
-        };
-        let range = client.kv().range(all).await?.into_inner();
-        let request = HashKvRequest { revision: 0 };
-        let hash = client.maintenance().hash_kv(request).await?.into_inner();
-        let mut leases = BTreeMap::new();
-        let list = client.lease().lease_leases(LeaseLeasesRequest {}).await?;
-        for lease in list.into_inner().leases {
-            let request = LeaseTimeToLiveRequest {
-                id: lease.id,
-                keys: true,
-            };
-            let found = client
-                .lease()
-                .lease_time_to_live(request)
-                .await?
-                .into_inner();
-            let mut keys: Vec<_> = found.keys.iter().map(|key| key.to_vec()).collect();
-            keys.sort();
-            leases.insert(lease.id, (found.granted_ttl, keys));
-        }
-        Ok(Content {
-            revision: range.header.context("a header")?.revision,
-            hash: hash.hash,
-            compact_revision: hash.compact_revision,
-            kvs: range.kvs,
-            leases,
-            users: UsersAndRoles::read(&client).await?,
-        })
-    }
-}
-
-/// Compares without printing all of both.
-pub(crate) fn compare(wanted: &Content, got: &Content) -> Result<()> {
-    let numbers = |content: &Content| {
-        let Content {
-            revision,
-            hash,
-            compact_revision,
-            kvs,
-            leases,
-            users,
-        } = content;
-        format!(
-            "revision {revision}, hash {hash} with compaction {compact_revision}, {} keys, {} leases, {users:?}",
-            kvs.len(),
-            leases.len()
-        )
-    };
-    ensure!(
-        wanted == got,
-        "wanted {}\n   got {}",
-        numbers(wanted),
-        numbers(got)
-    );
-    Ok(())
-}
 
 pub(crate) async fn put(endpoint: &str, key: &str) -> Result<()> {
     let client = Client::connect(endpoint).await?;

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::{Setup, block_on};
 
-use super::content::{self, Content};
+use super::content;
 use super::{Programs, content_of, output, succeed, text};
 
 /// Changes the files of an etcd back and forth. The real etcdutl agrees, and etcd still serves
@@ -14,7 +14,7 @@ pub(super) fn run(programs: &Programs, folder: &Path) -> Result<()> {
     let setup = Setup::new(programs.etcd.clone(), &folder.join("versions"))?;
     let member = setup.start()?;
     block_on(content::fill(&setup.endpoint(), 3))?;
-    let wanted: Content = content_of(&member)?;
+    let wanted = content_of(&member)?;
     member.stop()?;
     let data_dir = setup.data_dir();
     for version in ["3.6", "3.5", "3.7", "3.6"] {
@@ -29,7 +29,9 @@ pub(super) fn run(programs: &Programs, folder: &Path) -> Result<()> {
         );
     }
     let member = setup.start()?;
-    content::compare(&wanted, &content_of(&member)?).context("after a change of the version")?;
+    wanted
+        .compare(&content_of(&member)?)
+        .context("after a change of the version")?;
     member.stop()?;
     Ok(())
 }

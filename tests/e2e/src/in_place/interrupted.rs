@@ -7,11 +7,12 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_datadir::Directories;
+use ferrod_harness::stored_data::StoredData;
 use ferrod_harness::{Setup, block_on};
 use ferrod_migrate::{ConversionStep, EtcdMember};
 
 use super::{ProgramPair, succeeds};
-use crate::from_etcd::content::{self, Content};
+use crate::from_etcd::content;
 
 pub(super) fn run(pair: &ProgramPair, seed: u64) -> Result<String> {
     let folder = tempfile::tempdir()?;
@@ -25,7 +26,7 @@ pub(super) fn run(pair: &ProgramPair, seed: u64) -> Result<String> {
     let ferrod = etcd.clone().program(pair.ferrod.clone());
     let member = etcd.start()?;
     block_on(content::fill(&etcd.endpoint(), seed))?;
-    let wanted = block_on(Content::read(&etcd.endpoint()))?;
+    let wanted = block_on(StoredData::read_at(&etcd.endpoint()))?;
     member.kill()?;
 
     let mut copies: Vec<Result<PathBuf>> = Vec::new();
@@ -67,8 +68,8 @@ pub(super) fn run(pair: &ProgramPair, seed: u64) -> Result<String> {
     ))
 }
 
-fn has(member: &Setup, wanted: &Content) -> Result<()> {
-    content::compare(wanted, &block_on(Content::read(&member.endpoint()))?)
+fn has(member: &Setup, wanted: &StoredData) -> Result<()> {
+    wanted.compare(&block_on(StoredData::read_at(&member.endpoint()))?)
 }
 
 fn copy_tree(from: &Path, to: &Path) -> Result<()> {

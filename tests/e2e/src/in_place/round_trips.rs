@@ -5,10 +5,11 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::programs::{refuses, text};
+use ferrod_harness::stored_data::StoredData;
 use ferrod_harness::{Member, Setup, block_on};
 
 use super::{ProgramPair, ferroctl, succeeds};
-use crate::from_etcd::content::{self, Content};
+use crate::from_etcd::content;
 
 const ROOT: &str = "--user=root:secret";
 
@@ -73,7 +74,10 @@ fn travel(pair: &ProgramPair, folder: &Path, seed: u64) -> Result<()> {
         }
         member = next.start()?;
         let after = seen(next)?;
-        content::compare(&before.0, &after.0).with_context(|| format!("after change {number}"))?;
+        before
+            .0
+            .compare(&after.0)
+            .with_context(|| format!("after change {number}"))?;
         ensure!(
             before.1 == after.1,
             "other members: {} and {}",
@@ -101,7 +105,7 @@ fn end(member: Member, by_kill: bool) -> Result<()> {
 }
 
 /// The data, and the list of members.
-fn seen(member: &Setup) -> Result<(Content, String)> {
+fn seen(member: &Setup) -> Result<(StoredData, String)> {
     let members = succeeds(&mut ferroctl(
         member,
         &["member", "list", "--write-out=fields"],
@@ -109,7 +113,7 @@ fn seen(member: &Setup) -> Result<(Content, String)> {
     let members = members
         .lines()
         .filter(|line| !line.starts_with("\"RaftTerm\""));
-    let content = block_on(Content::read(&member.endpoint()))?;
+    let content = block_on(StoredData::read_at(&member.endpoint()))?;
     Ok((content, members.collect()))
 }
 
