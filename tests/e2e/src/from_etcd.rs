@@ -12,6 +12,7 @@ use std::process::{Command, Output};
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::binaries;
+use ferrod_harness::programs::{restore, restore_with};
 use ferrod_harness::stored_data::StoredData;
 use ferrod_harness::{Cluster, Member, Program, Setup, block_on, run_test};
 
@@ -133,21 +134,6 @@ fn same_status(programs: &Programs, backup: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Restores a backup for a member that has not run yet.
-fn restore(tool: &Path, backup: &Path, setup: &Setup, flags: &[&str]) -> Result<()> {
-    let data_dir = setup.data_dir();
-    let own = [
-        format!("--name={}", setup.name()),
-        format!("--initial-cluster={}", setup.initial_cluster()),
-        format!("--initial-advertise-peer-urls={}", setup.peer_url()),
-        format!("--data-dir={}", text(&data_dir)?),
-    ];
-    let mut words = vec!["snapshot", "restore", text(backup)?];
-    words.extend(own.iter().map(String::as_str));
-    words.extend(flags);
-    succeed(tool, &words).map(drop)
-}
-
 fn content_of(member: &Member) -> Result<StoredData> {
     block_on(StoredData::read_at(&member.setup().endpoint()))
 }
@@ -164,7 +150,7 @@ fn restored(programs: &Programs, folder: &Path, backup: &Path, flags: &[&str]) -
     let mut contents = Vec::new();
     for (number, (server, tool)) in pairs.into_iter().enumerate() {
         let setup = Setup::new(server.clone(), &folder.join(number.to_string()))?;
-        restore(tool, backup, &setup, flags)?;
+        restore_with(tool, backup, &setup, flags)?;
         let member = setup.start()?;
         let before = content_of(&member)?;
         block_on(content::put(&setup.endpoint(), "later"))?;
@@ -184,7 +170,7 @@ fn restored(programs: &Programs, folder: &Path, backup: &Path, flags: &[&str]) -
 fn restored_cluster(programs: &Programs, folder: &Path, backup: &Path) -> Result<()> {
     let mut cluster = Cluster::new(programs.ferrod.clone(), &folder.join("three"), 3)?;
     for member in cluster.members() {
-        restore(&programs.ferroctl, backup, cluster.setup(member), &[])?;
+        restore(&programs.ferroctl, backup, cluster.setup(member))?;
     }
     block_on(async {
         cluster.start_all().await?;
@@ -258,7 +244,7 @@ fn migrated(programs: &Programs, folder: &Path, seed: u64) -> Result<()> {
 fn restored_and_migrated(programs: &Programs, folder: &Path, backup: &Path) -> Result<()> {
     let setup = Setup::new(programs.etcd.clone(), &folder.join("restored-and-migrated"))?;
     let flags = ["--initial-cluster-token=another"];
-    restore(&programs.etcdutl, backup, &setup, &flags)?;
+    restore_with(&programs.etcdutl, backup, &setup, &flags)?;
     let member = setup.start()?;
     let wanted = content_of(&member)?;
     member.stop()?;

@@ -10,7 +10,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::Setup;
-use ferrod_harness::programs::ends;
+use ferrod_harness::programs::{ends, restore_words};
 
 pub use refusals::tls_refusals;
 pub use stopped::{of_last_survivor, of_stopped_member};
@@ -63,14 +63,7 @@ impl Ferroctl<'_> {
 
 /// The command that restores a member which does not run yet.
 fn restore(source: &Path, member: &Setup) -> String {
-    format!(
-        "snapshot restore {} --name={} --initial-cluster={} --initial-advertise-peer-urls={} --data-dir={}",
-        source.display(),
-        member.name(),
-        member.initial_cluster(),
-        member.peer_url(),
-        member.data_dir().display()
-    )
+    restore_words(source, member).join(" ")
 }
 
 /// The flags for a running member. The limits are long, because the machine may be busy.

@@ -63,16 +63,30 @@ pub fn refuses(output: &Output, reasons: &[&str]) -> Result<()> {
 
 /// Makes the data directory of a member that does not run yet.
 pub fn restore(restorer: &Path, backup: &Path, member: &Setup) -> Result<()> {
-    let flags = [
-        "snapshot".to_owned(),
-        "restore".to_owned(),
-        backup.display().to_string(),
+    restore_with(restorer, backup, member, &[])
+}
+
+/// The same with further flags.
+pub fn restore_with(restorer: &Path, backup: &Path, member: &Setup, flags: &[&str]) -> Result<()> {
+    let words = restore_words(backup, member);
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    tool(restorer, &[&words, flags].concat()).map(drop)
+}
+
+/// The arguments with which ferroctl and etcdutl restore a member.
+pub fn restore_words(backup: &Path, member: &Setup) -> Vec<String> {
+    let command = ["snapshot", "restore", &backup.to_string_lossy()].map(str::to_owned);
+    command.into_iter().chain(member_flags(member)).collect()
+}
+
+/// The flags with which a restore makes this member.
+pub fn member_flags(member: &Setup) -> [String; 4] {
+    [
         format!("--name={}", member.name()),
         format!("--initial-cluster={}", member.initial_cluster()),
-        format!("--initial-advertise-peer-urls={}", member.peer_url()),
+        format!("--initial-advertise-peer-urls={}", member.advertised_url()),
         format!("--data-dir={}", member.data_dir().display()),
-    ];
-    tool(restorer, &flags.each_ref().map(String::as_str)).map(drop)
+    ]
 }
 
 /// Runs a program that must succeed, and returns its output.

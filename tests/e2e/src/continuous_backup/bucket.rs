@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, bail, ensure};
 use ferrod_harness::azurite::Azurite;
 use ferrod_harness::certificates::Certificates;
-use ferrod_harness::programs::text;
+use ferrod_harness::programs::{member_flags, text};
 use ferrod_harness::s3::{Condition, S3Server, Seaweed};
 use ferrod_harness::{Program, Setup};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
@@ -266,14 +266,4 @@ pub(crate) fn reported_revision(output: &str) -> Result<i64> {
     let digits = after.and_then(|(_, rest)| rest.split(|c: char| !c.is_ascii_digit()).next());
     let revision = digits.and_then(|digits| digits.parse().ok());
     revision.with_context(|| format!("no revision is reported in {output:?}"))
-}
-
-/// The flags with which a restore makes this member.
-pub(super) fn member_flags(member: &Setup) -> [String; 4] {
-    [
-        format!("--name={}", member.name()),
-        format!("--initial-cluster={}", member.initial_cluster()),
-        format!("--initial-advertise-peer-urls={}", member.advertised_url()),
-        format!("--data-dir={}", member.data_dir().display()),
-    ]
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use ferrod_harness::programs::tool;
+use ferrod_harness::programs::{restore, tool};
 use ferrod_harness::s3::Condition;
 use ferrod_harness::{Cluster, Program, binaries, run_test};
 
@@ -121,12 +121,7 @@ async fn start_double(
         Double::Snapshot => {
             let file = folder.join("snapshot.db");
             bucket.export(&file, &[]).await?;
-            let mut restore = std::process::Command::new(programs.ferroctl);
-            restore
-                .args(["snapshot", "restore"])
-                .arg(file)
-                .args(super::bucket::member_flags(setup));
-            output(restore).await?;
+            restore(programs.ferroctl, &file, setup)?;
         }
         Double::Copy | Double::ForcedCopy => {
             let [from, to] = [original, setup].map(|it| it.data_dir().display().to_string());

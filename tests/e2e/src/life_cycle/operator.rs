@@ -13,6 +13,7 @@ use anyhow::{Context, Result, ensure};
 use ferrod_client::{Client, KeyRange};
 use ferrod_harness::clock::poll;
 use ferrod_harness::member_files::{data_file, first_segment, flip_in_the_middle, member_dir};
+use ferrod_harness::programs::restore_words;
 use ferrod_harness::{Cluster, PATIENCE, Program, Setup};
 use ferrod_proto::ApiError;
 
@@ -450,19 +451,6 @@ pub(super) async fn restore(backup: &Path, member: &Setup, flags: &[&str]) -> Re
             .collect(),
     )
     .await
-}
-
-/// The arguments with which ferroctl and etcdutl restore a member.
-fn restore_words(backup: &Path, member: &Setup) -> Vec<String> {
-    vec![
-        "snapshot".to_owned(),
-        "restore".to_owned(),
-        backup.display().to_string(),
-        format!("--name={}", member.name()),
-        format!("--initial-cluster={}", member.initial_cluster()),
-        format!("--initial-advertise-peer-urls={}", member.advertised_url()),
-        format!("--data-dir={}", member.data_dir().display()),
-    ]
 }
 
 async fn ferroctl(words: Vec<String>) -> Result<()> {

@@ -1,14 +1,14 @@
 //! Operations that begin with a cluster of etcd or of the last release.
 
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Result, ensure};
 use ferrod_harness::HOLD;
 use ferrod_harness::Program;
 use ferrod_harness::binaries;
+use ferrod_harness::programs::restore;
 
-use super::{Operator, ferroctl, restore_words};
+use super::{Operator, ferroctl};
 
 impl Operator {
     pub(super) async fn migrate(&mut self) -> Result<()> {
@@ -84,13 +84,7 @@ impl Operator {
         self.cluster
             .configure(|_, setup| setup.program(program.clone()));
         for member in self.cluster.members() {
-            let words = restore_words(&self.backup_file(), self.cluster.setup(member));
-            let output = Command::new(tool).args(words).output()?;
-            ensure!(
-                output.status.success(),
-                "{}",
-                String::from_utf8_lossy(&output.stderr)
-            );
+            restore(tool, &self.backup_file(), self.cluster.setup(member))?;
         }
         self.cluster.start_all().await?;
         self.write_and_check(0).await

@@ -11,6 +11,7 @@ use std::process::{Child, Command};
 use anyhow::{Context, Result, bail};
 use ferrod_harness::clock::poll;
 use ferrod_harness::member_files::member_dir;
+use ferrod_harness::programs::member_flags;
 use ferrod_harness::{Client, PATIENCE, Program, binaries};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
@@ -125,12 +126,7 @@ impl Stranger {
             let mut command = Command::new(binaries::ferroctl()?);
             command.args(["backup", "restore", &self.url, &self.key_flag]);
             command.args(self.script.deployment.token_flag());
-            command.args(&moment).args([
-                format!("--name={}", setup.name()),
-                format!("--initial-cluster={}", setup.initial_cluster()),
-                format!("--initial-advertise-peer-urls={}", setup.advertised_url()),
-                format!("--data-dir={}", setup.data_dir().display()),
-            ]);
+            command.args(&moment).args(member_flags(&setup));
             let revision = reported_revision(&output(command).await?)?;
             moment = Some(format!("--to-revision={revision}"));
         }
