@@ -40,6 +40,7 @@ pub mod manual;
 pub mod members;
 pub mod metrics;
 pub mod mixed;
+mod model;
 pub mod neighbours;
 pub mod operation;
 pub mod pods;

@@ -8,8 +8,8 @@
 
 mod bystanders;
 mod certificates;
+mod contents;
 pub mod mishaps;
-mod model;
 mod operation;
 mod operator;
 mod unconfirmed;

@@ -4,9 +4,8 @@
 //! That member, and a real etcd that is restored from the export, must have the hash that the cluster
 //! had then.
 
-mod change;
 mod history;
-mod model;
+mod rows;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -19,9 +18,8 @@ use ferrod_harness::{Program, Setup, binaries, programs, run_test};
 use super::bucket::{Bucket, Window};
 use super::export::Export;
 use super::{Programs, Storage, handovers, transfers};
-use change::{LONG_TTL, ROOT};
+use crate::model::{LONG_TTL, Model, ROOT};
 use history::Record;
-use model::Model;
 
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
@@ -131,7 +129,7 @@ async fn run_seed(
             .await?;
         let export = Export::new(std::fs::read(file)?)?;
         ensure!(
-            Model::has_passed(*first, &record.changes, &export),
+            rows::has_passed(*first, &record.changes, &export),
             "the window at revision {first} begins with a state that never existed"
         );
     }
@@ -182,7 +180,7 @@ async fn check(
     let file = folder.join("export.db");
     ensure!(bucket.export(&file, &[&to_revision]).await? == revision);
     let export = Export::new(std::fs::read(&file)?)?;
-    model.check(&export).context("the export")?;
+    rows::check(&model, &export).context("the export")?;
 
     programs::restore(&binaries::etcd("etcdutl")?, &file, &etcd)?;
     let ferrod = Setup::new(programs.ferrod, &folder.join("ferrod"))?;
@@ -205,7 +203,7 @@ async fn check(
         let found = client.hash_kv(revision).await?.hash;
         ensure!(found == hash, "{name} has hash {found} instead of {hash}");
         if is_stable {
-            let same = model.check(&snapshot(&client).await?);
+            let same = rows::check(&model, &snapshot(&client).await?);
             same.with_context(|| format!("the restored {name}"))?;
         }
     }

@@ -9,11 +9,7 @@ use ferrod_proto::mvccpb::KeyValue;
 use ferrod_snapshot::BackupVerifier;
 use prost::Message;
 
-/// The place of a row in the history: its revision, and its number within that.
-pub(super) type Place = (i64, i64);
-
-/// A row of the bucket `key`. One that deletes has only a key, and so version 0.
-pub(super) type History = BTreeMap<Place, KeyValue>;
+use crate::model::History;
 
 /// A snapshot whose checksum and structure are right.
 pub(super) struct Export(Database);

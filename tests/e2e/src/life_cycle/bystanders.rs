@@ -17,7 +17,8 @@ use ferrod_harness::PATIENCE;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::model::{Change, Model, TTL, changes_in};
+use super::contents::{Contents, Event, changes_in};
+use crate::model::LONG_TTL;
 
 const PAUSE: Duration = Duration::from_millis(20);
 /// Time after which a write is given up.
@@ -28,16 +29,16 @@ pub(super) struct Bystanders {
     lease: i64,
     is_over: Arc<AtomicBool>,
     /// Returns the acknowledged writes.
-    writer: JoinSet<Vec<Change>>,
-    changes: mpsc::UnboundedReceiver<Result<Vec<Change>>>,
+    writer: JoinSet<Vec<Event>>,
+    changes: mpsc::UnboundedReceiver<Result<Vec<Event>>>,
     _watcher: JoinSet<()>,
 }
 
 impl Bystanders {
-    pub(super) async fn begin(model: &Model, endpoints: &[String]) -> Result<Bystanders> {
-        let client = model.connect_to_all(endpoints).await?;
-        let lease = client.lease_grant(TTL, 0).await?.id;
-        let mut watch = Model::watch_from(&client, model.revision() + 1);
+    pub(super) async fn begin(contents: &Contents, endpoints: &[String]) -> Result<Bystanders> {
+        let client = contents.connect_to_all(endpoints).await?;
+        let lease = client.lease_grant(LONG_TTL, 0).await?.id;
+        let mut watch = Contents::watch_from(&client, contents.revision() + 1);
         let (sender, changes) = mpsc::unbounded_channel();
         let (mut writer, mut watcher) = (JoinSet::new(), JoinSet::new());
         watcher.spawn(async move {
@@ -58,17 +59,17 @@ impl Bystanders {
     }
 
     /// Ends both, checks what they have seen, and adds it to the model.
-    pub(super) async fn end(mut self, model: &mut Model, client: &Client) -> Result<()> {
+    pub(super) async fn end(mut self, contents: &mut Contents, client: &Client) -> Result<()> {
         self.is_over.store(true, Ordering::Relaxed);
         let ended = tokio::time::timeout(PATIENCE, self.writer.join_next()).await;
         let ended = ended.context("no write is acknowledged")?;
         let acknowledged = ended.context("there is a writer")??;
         let header = client.lease_revoke(self.lease).await?.header;
         let end = header.context("an answer has a header")?.revision;
-        let mut seen: Vec<Change> = Vec::new();
+        let mut seen: Vec<Event> = Vec::new();
         while seen
             .last()
-            .map_or(model.revision(), |(revision, ..)| *revision)
+            .map_or(contents.revision(), |(revision, ..)| *revision)
             < end
         {
             let next = tokio::time::timeout(PATIENCE, self.changes.recv()).await;
@@ -77,14 +78,14 @@ impl Bystanders {
                     .context("the watch has ended")??,
             );
         }
-        check(&seen, &acknowledged, model.revision())?;
-        model.add_history(seen);
+        check(&seen, &acknowledged, contents.revision())?;
+        contents.add_history(seen);
         Ok(())
     }
 }
 
 /// Writes until the operation is over and one write is acknowledged.
-async fn write(client: Client, lease: i64, is_over: Arc<AtomicBool>) -> Vec<Change> {
+async fn write(client: Client, lease: i64, is_over: Arc<AtomicBool>) -> Vec<Event> {
     let mut acknowledged = Vec::new();
     for number in 0_u64.. {
         if is_over.load(Ordering::Relaxed) && !acknowledged.is_empty() {
@@ -108,7 +109,7 @@ async fn write(client: Client, lease: i64, is_over: Arc<AtomicBool>) -> Vec<Chan
 
 /// The watcher must have seen one put of a new key for each revision, among them all acknowledged
 /// ones, and then the end of exactly these keys.
-fn check(seen: &[Change], acknowledged: &[Change], before: i64) -> Result<()> {
+fn check(seen: &[Event], acknowledged: &[Event], before: i64) -> Result<()> {
     let (puts, deletes) = seen.split_at(seen.partition_point(|(.., value)| value.is_some()));
     let revisions = puts.iter().map(|(revision, ..)| *revision);
     let end = before + 1 + puts.len() as i64;
@@ -126,7 +127,7 @@ fn check(seen: &[Change], acknowledged: &[Change], before: i64) -> Result<()> {
         .filter(|put| !puts.contains(put))
         .collect();
     ensure!(lost.is_empty(), "acknowledged puts are lost: {lost:?}");
-    let ended: Vec<Change> = keys
+    let ended: Vec<Event> = keys
         .into_iter()
         .map(|key| (end, key.clone(), None))
         .collect();

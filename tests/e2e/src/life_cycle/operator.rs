@@ -19,7 +19,7 @@ use ferrod_proto::ApiError;
 
 use super::bystanders::Bystanders;
 use super::certificates::PeerCertificates;
-use super::model::Model;
+use super::contents::Contents;
 use super::operation::{Operation, Step};
 use continuous_backup::ContinuousBackup;
 
@@ -30,9 +30,9 @@ pub(super) struct Operator {
     folder: PathBuf,
     certificates: PeerCertificates,
     pub(super) cluster: Cluster,
-    pub(super) model: Model,
+    pub(super) contents: Contents,
     /// The model at the time of the backup.
-    saved: Model,
+    saved: Contents,
     continuous: ContinuousBackup,
     restores_count: usize,
     /// Whether a flag holds the level of the cluster.
@@ -57,14 +57,14 @@ impl Operator {
             .behind_proxy();
         let (certificates, program) = PeerCertificates::new(&folder.join("certificates"), program)?;
         let cluster = Cluster::start(program.clone(), &folder.join("first"), members).await?;
-        let model = Model::begin(&cluster.setup(0).endpoint()).await?;
+        let contents = Contents::begin(&cluster.setup(0).endpoint()).await?;
         let mut operator = Operator {
             program,
             folder: folder.to_owned(),
             certificates,
             cluster,
-            saved: model.clone(),
-            model,
+            saved: contents.clone(),
+            contents,
             continuous: ContinuousBackup::default(),
             restores_count: 0,
             is_held: false,
@@ -99,13 +99,13 @@ impl Operator {
     async fn begin_bystanders(&self) -> Result<Bystanders> {
         let endpoint = |member| self.cluster.setup(member).endpoint();
         let endpoints: Vec<String> = self.cluster.members().map(endpoint).collect();
-        Bystanders::begin(&self.model, &endpoints).await
+        Bystanders::begin(&self.contents, &endpoints).await
     }
 
     async fn end_bystanders(&mut self, bystanders: Bystanders) -> Result<()> {
         self.wait_for_leader().await?;
         let client = self.client(0).await?;
-        let ended = bystanders.end(&mut self.model, &client).await;
+        let ended = bystanders.end(&mut self.contents, &client).await;
         ended.context("the clients meanwhile")
     }
 
@@ -127,13 +127,13 @@ impl Operator {
         self.wait_for_leader().await?;
         let through = usize::from(choice / 4) % self.cluster.members().len();
         let client = self.client(through).await?;
-        self.model
+        self.contents
             .write(&client, choice.into())
             .await
             .context("write")?;
         for member in self.cluster.members() {
             let setup = self.cluster.setup(member);
-            let checked = self.model.check(&setup.endpoint()).await;
+            let checked = self.contents.check(&setup.endpoint()).await;
             checked.with_context(|| format!("at member {}", setup.name()))?;
         }
         Ok(())
@@ -193,13 +193,13 @@ impl Operator {
             Operation::Shrink => self.shrink(member).await,
             Operation::Compact => {
                 let client = self.client(member).await?;
-                self.model.compact(&client).await
+                self.contents.compact(&client).await
             }
             Operation::AuthOn | Operation::AuthOff => {
                 // The plan counts on authentication as it is now.
                 self.continuous.forget_moments();
                 let client = self.client(member).await?;
-                self.model
+                self.contents
                     .set_auth(&client, step.operation == Operation::AuthOn)
                     .await
             }
@@ -210,16 +210,16 @@ impl Operator {
         let (client, setup) = (self.client(member).await?, self.cluster.setup(member));
         let copies = || setup.log().matches("finished defragmenting").count();
         let before = copies();
-        self.model.overwrite_large_value(&client).await?;
+        self.contents.overwrite_large_value(&client).await?;
         let bystanders = self.begin_bystanders().await?;
-        self.model.compact(&client).await?;
+        self.contents.compact(&client).await?;
         let shrunk = poll(PATIENCE, async || (copies() > before).then_some(()));
         shrunk.await.context("the file has not shrunk")?;
         self.end_bystanders(bystanders).await
     }
 
     pub(super) async fn client(&self, member: usize) -> Result<Client> {
-        self.model
+        self.contents
             .connect(&self.cluster.setup(member).endpoint())
             .await
     }
@@ -253,7 +253,7 @@ impl Operator {
 
     async fn back_up(&mut self, member: usize) -> Result<()> {
         self.save(member, &self.backup_file()).await?;
-        self.saved = self.model.clone();
+        self.saved = self.contents.clone();
         Ok(())
     }
 
@@ -275,7 +275,7 @@ impl Operator {
             .folder
             .join(format!("restored-{}", self.restores_count));
         self.cluster = Cluster::new(self.ferrod(), &folder, members)?;
-        self.model = self.saved.clone();
+        self.contents = self.saved.clone();
         Ok(())
     }
 
@@ -348,7 +348,7 @@ impl Operator {
         let program = etcd.unwrap_or_else(|| self.ferrod());
         self.set_program(new, &program.flag("--initial-cluster-state=existing"));
         self.cluster.restart(new).await?;
-        self.model
+        self.contents
             .check_stranger(&self.cluster.setup(new).endpoint())
             .await?;
         if is_learner {

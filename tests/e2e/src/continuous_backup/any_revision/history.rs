@@ -18,8 +18,7 @@ use ferrod_proto::ApiError;
 
 use super::super::bucket::Bucket;
 use super::super::{Programs, wait_shipped};
-use super::change::{Change, OUTSIDER, ROOT, Write};
-use super::model::Model;
+use crate::model::{Change, Model, OUTSIDER, ROOT, Write};
 
 /// The shortest time to live with the default election timeout.
 const SHORT_TTL: i64 = 2;

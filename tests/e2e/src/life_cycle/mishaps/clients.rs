@@ -13,7 +13,7 @@ use ferrod_proto::etcdserverpb::{LeaseGrantRequest, LeaseLeasesRequest, RangeReq
 
 use super::script::{Kind, Lineup, Members, Script};
 use super::world::endpoint;
-use crate::life_cycle::model::TTL;
+use crate::model::LONG_TTL;
 
 pub(super) const PAUSE: Duration = Duration::from_millis(300);
 /// Longer than the servers wait by default, so that their own errors are seen.
@@ -85,7 +85,7 @@ impl Clients {
         if self.writes_leases {
             client
                 .lease()
-                .lease_grant(LeaseGrantRequest { id, ttl: TTL })
+                .lease_grant(LeaseGrantRequest { id, ttl: LONG_TTL })
                 .await?;
         } else {
             client.put(key(id), id.to_string()).await?;

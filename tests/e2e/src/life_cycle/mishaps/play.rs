@@ -22,7 +22,7 @@ use super::outcome::{Outage, Outcome, Phases};
 use super::script::{Kind, Lineup, Members, Script};
 use super::site::Site;
 use super::world::{self, endpoint};
-use crate::life_cycle::model::Model;
+use crate::life_cycle::contents::Contents;
 
 /// How long a state lasts before it is looked at: several restarts of a member that ends at once,
 /// and longer than etcd keeps a silent connection.
@@ -77,15 +77,15 @@ impl Play {
         let mut site = Site::new(&self.script, self.lineup, subject, &self.folder)?;
         site.found().await.context("found the cluster")?;
         let leader = endpoint(self.script.leader);
-        let mut model = Model::begin(&leader).await?;
+        let mut contents = Contents::begin(&leader).await?;
         if !self.script.has(&[Kind::NoKeys]) {
-            model.write(&model.connect(&leader).await?, 1).await?;
+            contents.write(&contents.connect(&leader).await?, 1).await?;
         }
         let day = Day {
             play: self,
             site,
             backup,
-            model,
+            contents,
             clients: Clients::new(&self.script, self.lineup),
             monitor: Monitor::new()?,
         };
@@ -106,7 +106,7 @@ struct Day<'a> {
     site: Site,
     backup: Option<Backup>,
     /// What was written before the mishaps.
-    model: Model,
+    contents: Contents,
     clients: Clients,
     monitor: Monitor,
 }
@@ -222,7 +222,7 @@ impl Day<'_> {
 
     async fn check(&self, member: usize, requests: &Requests) -> Result<()> {
         self.clients.check_all(member).await?;
-        if let Some(what) = self.model.lost_at(&endpoint(member)).await? {
+        if let Some(what) = self.contents.lost_at(&endpoint(member)).await? {
             self.clients
                 .note_wrong(member, format!("has lost {what}"))?;
         }

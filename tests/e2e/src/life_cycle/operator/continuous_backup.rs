@@ -5,7 +5,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::{HOLD, Program, binaries};
 
-use super::super::model::Model;
+use super::super::contents::Contents;
 use super::Operator;
 use crate::continuous_backup::bucket::{Bucket, Window, output};
 use crate::continuous_backup::{Storage, wait_shipped};
@@ -21,7 +21,7 @@ pub(super) struct ContinuousBackup {
     bucket: Option<Bucket>,
     is_on: bool,
     /// States that were shipped, each right after its last revision.
-    moments: Vec<Model>,
+    moments: Vec<Contents>,
 }
 
 impl ContinuousBackup {
@@ -71,7 +71,7 @@ impl Operator {
     /// is then older than the next write.
     pub(super) async fn wait_for_bucket(&self) -> Result<()> {
         match self.continuous.is_on {
-            true => wait_shipped(&self.cluster, self.model.revision()).await,
+            true => wait_shipped(&self.cluster, self.contents.revision()).await,
             false => Ok(()),
         }
     }
@@ -81,7 +81,7 @@ impl Operator {
     pub(super) async fn note_moment(&mut self) -> Result<()> {
         if self.continuous.is_on {
             self.wait_for_bucket().await?;
-            self.continuous.moments.push(self.model.clone());
+            self.continuous.moments.push(self.contents.clone());
         }
         Ok(())
     }
@@ -93,7 +93,7 @@ impl Operator {
         }
         let cluster = self.cluster_id().await?;
         let windows = self.continuous.bucket()?.windows().await?;
-        let is_present = |w: &&Window| w.cluster == cluster && w.contains(self.model.revision());
+        let is_present = |w: &&Window| w.cluster == cluster && w.contains(self.contents.revision());
         let present = windows.iter().rfind(is_present);
         let present = present.with_context(|| format!("the present is not in {windows:#?}"))?;
         Ok(Some(present.generation))
@@ -106,7 +106,7 @@ impl Operator {
     }
 
     /// One of the shipped states, and the flags that name it.
-    async fn choose_moment(&self, choice: u8) -> Result<(Model, [String; 2])> {
+    async fn choose_moment(&self, choice: u8) -> Result<(Contents, [String; 2])> {
         let moments = &self.continuous.moments;
         ensure!(!moments.is_empty(), "nothing was shipped");
         let moment = moments[usize::from(choice) % moments.len()].clone();
@@ -121,7 +121,7 @@ impl Operator {
         let (moment, flags) = self.choose_moment(choice).await?;
         let flags = flags.each_ref().map(String::as_str);
         self.give_up_cluster(3)?;
-        self.model = moment;
+        self.contents = moment;
         for member in self.cluster.members() {
             let bucket = self.continuous.bucket()?;
             bucket.restore(self.cluster.setup(member), &flags).await?;
@@ -136,7 +136,10 @@ impl Operator {
         let reached = bucket.verify(&[&cluster, &to_revision]).await?;
         ensure!(reached == moment.revision(), "it has reached {reached}");
         let newest = bucket.verify(&[&cluster]).await?;
-        ensure!(newest >= self.model.revision(), "it has reached {newest}");
+        ensure!(
+            newest >= self.contents.revision(),
+            "it has reached {newest}"
+        );
         Ok(())
     }
 
@@ -163,13 +166,15 @@ impl Operator {
     /// compacted.
     async fn undo_from(&mut self, member: usize, uses_bucket: bool, choice: u8) -> Result<()> {
         let client = self.client(member).await?;
-        let past = self.model.clone();
+        let past = self.contents.clone();
         for round in 0..3 {
-            self.model.write(&client, round + u64::from(choice)).await?;
+            self.contents
+                .write(&client, round + u64::from(choice))
+                .await?;
         }
         let mut command = match uses_bucket {
             true => {
-                self.model.compact(&client).await?;
+                self.contents.compact(&client).await?;
                 self.continuous.bucket()?.command(&["undo", "--from"])
             }
             false => {
@@ -184,11 +189,11 @@ impl Operator {
                 "--endpoints={}",
                 self.cluster.setup(member).endpoint()
             ))
-            .args(self.model.user_flag())
+            .args(self.contents.user_flag())
             .arg(format!("--prefix={prefix}"))
             .arg(format!("--to-revision={}", past.revision()))
             .arg("--yes");
         output(command).await?;
-        self.model.follow_undo(&client, &past, prefix).await
+        self.contents.follow_undo(&client, &past, prefix).await
     }
 }

@@ -10,20 +10,20 @@ use ferrod_harness::users::password_of;
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::request_op::Request;
 
-use super::model::Model;
+use super::Model;
 
-pub(super) const ROOT: &str = "root";
+pub(crate) const ROOT: &str = "root";
 /// A user without rights.
-pub(super) const OUTSIDER: &str = "outsider";
+pub(crate) const OUTSIDER: &str = "outsider";
 /// A lease with this time to live does not end during a test.
-pub(super) const LONG_TTL: i64 = 100_000;
+pub(crate) const LONG_TTL: i64 = 100_000;
 const KEYS: u32 = 40;
 /// No lease has this id.
 const NO_LEASE: i64 = 1 << 40;
 
 /// A change of keys.
 #[derive(Debug, Clone)]
-pub(super) enum Write {
+pub(crate) enum Write {
     Put(PutRequest),
     /// From the first key to before the second.
     Delete(Bytes, Bytes),
@@ -31,7 +31,7 @@ pub(super) enum Write {
 
 /// One request.
 #[derive(Debug, Clone)]
-pub(super) enum Change {
+pub(crate) enum Change {
     Write(Write),
     /// The first list if the version of the key is above this one, else the second.
     Txn(Bytes, i64, [Vec<Write>; 2]),
@@ -55,7 +55,7 @@ pub(super) enum Change {
 
 impl Change {
     /// A request that makes sense in this state. `serial` has not been used before.
-    pub(super) fn draw(rng: &mut fastrand::Rng, model: &Model, serial: i64) -> Change {
+    pub(crate) fn draw(rng: &mut fastrand::Rng, model: &Model, serial: i64) -> Change {
         let is_drawn = |name: &&String| ![ROOT, OUTSIDER].contains(&name.as_str());
         let users: Vec<_> = model.users.keys().filter(is_drawn).cloned().collect();
         let roles: Vec<_> = model.roles.keys().filter(is_drawn).cloned().collect();
@@ -100,7 +100,7 @@ impl Change {
     }
 
     /// Sends it, and checks that it is refused only if it must be.
-    pub(super) async fn send(self, client: &Client) -> Result<()> {
+    pub(crate) async fn send(self, client: &Client) -> Result<()> {
         match self {
             Change::Write(Write::Put(put)) => drop(client.put_request(put).await?),
             Change::Write(Write::Delete(low, high)) => {

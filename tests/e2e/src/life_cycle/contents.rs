@@ -1,4 +1,4 @@
-//! What each member must have: keys, history, leases and users.
+//! Writes to a cluster and to its model alike, and compares members with the model.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -7,50 +7,37 @@ use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use ferrod_client::proto::authpb::{Permission, permission};
 use ferrod_client::proto::{
-    AuthUserAddRequest, CompactionRequest, EventType, KeyValue, PutRequest, RangeRequest,
-    WatchCreateRequest, WatchResponse,
+    EventType, PutRequest, RangeRequest, WatchCreateRequest, WatchResponse,
 };
 use ferrod_client::{Client, Config, Credentials, KeyRange, Watcher};
 use ferrod_harness::PATIENCE;
 use ferrod_harness::users::password_of;
 use ferrod_proto::ApiError;
 
+use crate::model::{Change, LONG_TTL, Model, ROOT, Write};
+
 /// Number of different keys, so that they are overwritten and deleted, too.
 const KEYS: u8 = 12;
-/// No lease expires during a test.
-pub(super) const TTL: i64 = 100_000;
-const ROOT: &str = "root";
 
 /// One change of a key: revision, key, and the value unless it was deleted.
-pub(super) type Change = (i64, Bytes, Option<Bytes>);
+pub(super) type Event = (i64, Bytes, Option<Bytes>);
 
-/// The state of a cluster.
+/// What each member must have. Each user has a role of the same name, which may read the key with
+/// this name.
 #[derive(Debug, Clone)]
-pub(super) struct Model {
-    revision: i64,
-    keys: BTreeMap<Bytes, KeyValue>,
-    /// The changes after the latest compaction.
-    history: Vec<Change>,
-    leases: BTreeSet<i64>,
-    /// Each of them has a role of the same name, which may read the key with this name.
-    users: BTreeSet<String>,
-    has_auth: bool,
+pub(super) struct Contents {
+    model: Model,
 }
 
-impl Model {
-    /// The model of a new cluster, to which this adds the user `root`.
-    pub(super) async fn begin(endpoint: &str) -> Result<Model> {
-        let mut model = Model {
-            revision: 1,
-            keys: BTreeMap::new(),
-            history: Vec::new(),
-            leases: BTreeSet::new(),
-            users: BTreeSet::new(),
-            has_auth: false,
+impl Contents {
+    /// Those of a new cluster, to which this adds the user `root`.
+    pub(super) async fn begin(endpoint: &str) -> Result<Contents> {
+        let mut contents = Contents {
+            model: Model::new(),
         };
-        let client = model.connect(endpoint).await?;
-        model.add_user(&client, ROOT.to_owned()).await?;
-        Ok(model)
+        let client = contents.connect(endpoint).await?;
+        contents.add_user(&client, ROOT.to_owned()).await?;
+        Ok(contents)
     }
 
     /// A client of one member, with all rights.
@@ -64,19 +51,32 @@ impl Model {
     }
 
     pub(super) fn revision(&self) -> i64 {
-        self.revision
+        self.model.revision
     }
 
     /// Adds changes of others, which have left no key behind.
-    pub(super) fn add_history(&mut self, changes: Vec<Change>) {
-        self.revision = changes
-            .last()
-            .map_or(self.revision, |(revision, ..)| *revision);
-        self.history.extend(changes);
+    pub(super) fn add_history(&mut self, changes: Vec<Event>) {
+        let writes = changes
+            .into_iter()
+            .map(|(revision, key, value)| (revision, write_of(key, value.map(|value| (value, 0)))));
+        self.note_writes(&writes.collect::<Vec<_>>());
+    }
+
+    /// Writes with the same revision are one transaction.
+    fn note_writes(&mut self, writes: &[(i64, Write)]) {
+        for transaction in writes.chunk_by(|one, next| one.0 == next.0) {
+            self.model
+                .write(transaction.iter().map(|(_, write)| write.clone()).collect());
+        }
+    }
+
+    async fn send(&mut self, client: &Client, change: Change) -> Result<()> {
+        self.model.apply(&change);
+        change.send(client).await
     }
 
     async fn connect_as(&self, endpoints: &[String], user: &str) -> Result<Client> {
-        let credentials = self.has_auth.then(|| Credentials::Password {
+        let credentials = self.model.has_auth.then(|| Credentials::Password {
             name: user.to_owned(),
             password: password_of(user),
         });
@@ -93,18 +93,22 @@ impl Model {
 
     /// Changes some keys, leases and users. The last change is a put.
     pub(super) async fn write(&mut self, client: &Client, seed: u64) -> Result<()> {
-        let mut rng = fastrand::Rng::with_seed(seed ^ self.revision.unsigned_abs() << 8);
+        let mut rng = fastrand::Rng::with_seed(seed ^ self.model.revision.unsigned_abs() << 8);
         for left in (0..8).rev() {
             let key = Bytes::from(format!("key-{}", rng.u8(..KEYS)));
-            let lease = rng.choice(&self.leases).copied();
+            let lease = rng.choice(self.model.leases.keys()).copied();
             match (rng.u8(..10), lease) {
-                (0, _) if left > 0 => self.delete(client, key).await?,
-                (1 | 2, _) if left > 0 => {
-                    self.leases.extend([client.lease_grant(TTL, 0).await?.id])
+                (0, _) if left > 0 => {
+                    self.send(client, Change::Write(write_of(key, None)))
+                        .await?
                 }
-                (3, Some(lease)) if left > 0 => self.revoke(client, lease).await?,
+                (1 | 2, _) if left > 0 => {
+                    let id = client.lease_grant(LONG_TTL, 0).await?.id;
+                    self.model.apply(&Change::Grant(id, LONG_TTL));
+                }
+                (3, Some(lease)) if left > 0 => self.send(client, Change::Revoke(lease)).await?,
                 (4, _) if left > 0 => {
-                    self.add_user(client, format!("user-{}", self.users.len()))
+                    self.add_user(client, format!("user-{}", self.model.users.len()))
                         .await?
                 }
                 _ => self.put(client, key, lease.filter(|_| rng.bool())).await?,
@@ -114,90 +118,27 @@ impl Model {
     }
 
     async fn put(&mut self, client: &Client, key: Bytes, lease: Option<i64>) -> Result<()> {
-        let revision = self.revision + 1;
+        let revision = self.model.revision + 1;
         // Every other one is long enough to be compressed.
         let value = format!("value-{revision}").repeat(1 + revision as usize % 2 * 100);
-        self.put_value(client, key, value.into(), lease.unwrap_or(0))
-            .await
-    }
-
-    async fn put_value(
-        &mut self,
-        client: &Client,
-        key: Bytes,
-        value: Bytes,
-        lease: i64,
-    ) -> Result<()> {
-        self.revision += 1;
-        self.note_put(key.clone(), value.clone(), lease);
-        client
-            .put_request(PutRequest {
-                key,
-                value,
-                lease,
-                ..PutRequest::default()
-            })
-            .await?;
-        Ok(())
-    }
-
-    fn note_put(&mut self, key: Bytes, value: Bytes, lease: i64) {
-        let before = self.keys.get(&key);
-        let row = KeyValue {
-            key: key.clone(),
-            create_revision: before.map_or(self.revision, |before| before.create_revision),
-            mod_revision: self.revision,
-            version: before.map_or(0, |before| before.version) + 1,
-            value: value.clone(),
-            lease,
-        };
-        self.keys.insert(key.clone(), row);
-        self.history.push((self.revision, key, Some(value)));
-    }
-
-    async fn delete(&mut self, client: &Client, key: Bytes) -> Result<()> {
-        self.remove(|row| row.key == key);
-        client.delete(KeyRange::single(key)).await?;
-        Ok(())
-    }
-
-    async fn revoke(&mut self, client: &Client, lease: i64) -> Result<()> {
-        self.leases.remove(&lease);
-        self.remove(|row| row.lease == lease);
-        client.lease_revoke(lease).await?;
-        Ok(())
-    }
-
-    fn remove(&mut self, which: impl Fn(&KeyValue) -> bool) {
-        let removed: Vec<Bytes> = self
-            .keys
-            .values()
-            .filter(|row| which(row))
-            .map(|row| row.key.clone())
-            .collect();
-        self.revision += i64::from(!removed.is_empty());
-        for key in removed {
-            self.keys.remove(&key);
-            self.history.push((self.revision, key, None));
-        }
+        let put = write_of(key, Some((value.into(), lease.unwrap_or(0))));
+        self.send(client, Change::Write(put)).await
     }
 
     async fn add_user(&mut self, client: &Client, name: String) -> Result<()> {
-        let user = AuthUserAddRequest {
-            name: name.clone(),
-            password: password_of(&name),
-            ..AuthUserAddRequest::default()
-        };
-        client.user_add(user).await?;
-        client.role_add(&name).await?;
         let permission = Permission {
             perm_type: permission::Type::Read as i32,
             key: name.clone().into(),
             range_end: Bytes::new(),
         };
-        client.role_grant_permission(&name, permission).await?;
-        client.user_grant_role(&name, &name).await?;
-        self.users.insert(name);
+        for change in [
+            Change::AddUser(name.clone()),
+            Change::AddRole(name.clone()),
+            Change::Permit(name.clone(), permission),
+            Change::GrantRole(name.clone(), name),
+        ] {
+            self.send(client, change).await?;
+        }
         Ok(())
     }
 
@@ -206,13 +147,15 @@ impl Model {
         let mut value = vec![0; 1 << 20];
         fastrand::Rng::with_seed(1).fill(&mut value);
         let key = Bytes::from("key-0");
-        self.put_value(client, key.clone(), value.into(), 0).await?;
+        let put = write_of(key.clone(), Some((value.into(), 0)));
+        self.send(client, Change::Write(put)).await?;
         self.put(client, key, None).await.map(drop)
     }
 
     /// The flag with which ferroctl has all rights, if it needs one.
     pub(super) fn user_flag(&self) -> Option<String> {
-        self.has_auth
+        self.model
+            .has_auth
             .then(|| format!("--user={ROOT}:{}", password_of(ROOT)))
     }
 
@@ -221,58 +164,56 @@ impl Model {
     pub(super) async fn follow_undo(
         &mut self,
         client: &Client,
-        past: &Model,
+        past: &Contents,
         prefix: &str,
     ) -> Result<()> {
-        let content = |model: &Model, key: &Bytes| {
-            let row = model.keys.get(key)?;
+        let content = |contents: &Contents, key: &Bytes| {
+            let row = contents.model.keys.get(key)?;
             Some((row.value.clone(), row.lease))
         };
-        let keys = past.keys.keys().chain(self.keys.keys());
+        let keys = past.model.keys.keys().chain(self.model.keys.keys());
         let mut due: BTreeMap<_, _> = keys.map(|key| (key.clone(), content(past, key))).collect();
         due.retain(|key, then| {
             let lease = then.as_ref().map_or(0, |(_, lease)| *lease);
             key.starts_with(prefix.as_bytes())
                 && *then != content(self, key)
-                && (lease == 0 || self.leases.contains(&lease))
+                && (lease == 0 || self.model.leases.contains_key(&lease))
         });
         let header = client.get(KeyRange::single("any")).await?.header;
         let end = header.context("an answer has a header")?.revision;
-        for (revision, key, _) in changes_between(client, self.revision + 1, end).await? {
-            self.revision = revision;
+        let mut writes = Vec::new();
+        for (revision, key, _) in changes_between(client, self.model.revision + 1, end).await? {
             let then = due.remove(&key);
-            match then.with_context(|| format!("the undo has written {key:?}"))? {
-                Some((value, lease)) => self.note_put(key, value, lease),
-                None => {
-                    self.keys.remove(&key);
-                    self.history.push((revision, key, None));
-                }
-            }
+            let then = then.with_context(|| format!("the undo has written {key:?}"))?;
+            writes.push((revision, write_of(key, then)));
         }
+        self.note_writes(&writes);
         ensure!(due.is_empty(), "the undo has left out {:?}", due.keys());
         Ok(())
     }
 
     /// Compacts the whole history.
     pub(super) async fn compact(&mut self, client: &Client) -> Result<()> {
-        self.history.clear();
-        client
-            .compact(CompactionRequest {
-                revision: self.revision,
-                physical: false,
-            })
-            .await?;
-        Ok(())
+        self.send(client, Change::Compact(self.model.revision))
+            .await
     }
 
     /// Enables or disables authentication.
     pub(super) async fn set_auth(&mut self, client: &Client, is_enabled: bool) -> Result<()> {
-        self.has_auth = is_enabled;
-        match is_enabled {
-            true => client.auth_enable().await.map(drop)?,
-            false => client.auth_disable().await.map(drop)?,
-        }
-        Ok(())
+        self.send(client, Change::SetAuth(is_enabled)).await
+    }
+
+    /// The changes after the latest compaction.
+    fn history(&self) -> Vec<Event> {
+        let first = self.model.compacted.unwrap_or(0) + 1;
+        let events = self.model.history.range((first, 0)..).map(|(place, row)| {
+            (
+                place.0,
+                row.key.clone(),
+                (row.version > 0).then(|| row.value.clone()),
+            )
+        });
+        events.collect()
     }
 
     /// Compares one voter with the model.
@@ -282,38 +223,36 @@ impl Model {
         same(
             "keys",
             all.kvs.iter().collect::<Vec<_>>(),
-            self.keys.values().collect(),
+            self.model.keys.values().collect(),
         )?;
         same(
             "revision",
             all.header.map(|header| header.revision),
-            Some(self.revision),
+            Some(self.model.revision),
         )?;
-        if let Some((first, ..)) = self.history.first() {
-            let history = changes_between(&client, *first, self.revision).await?;
-            same("history", &history, &self.history)?;
+        let history = self.history();
+        if let Some((first, ..)) = history.first() {
+            same(
+                "history",
+                &changes_between(&client, *first, self.model.revision).await?,
+                &history,
+            )?;
         }
         let leases = client.lease_list().await?.leases;
-        same(
+        same_keys(
             "leases",
-            &leases.iter().map(|lease| lease.id).collect(),
-            &self.leases,
+            leases.iter().map(|lease| lease.id),
+            &self.model.leases,
         )?;
-        same(
-            "users",
-            &client.user_list().await?.users.into_iter().collect(),
-            &self.users,
-        )?;
-        same(
-            "roles",
-            &client.role_list().await?.roles.into_iter().collect(),
-            &self.users,
-        )?;
+        same_keys("users", client.user_list().await?.users, &self.model.users)?;
+        same_keys("roles", client.role_list().await?.roles, &self.model.roles)?;
         same("alarms", client.alarm_list().await?.alarms, Vec::new())?;
         if let Some(user) = self
+            .model
             .users
-            .last()
-            .filter(|user| self.has_auth && *user != ROOT)
+            .keys()
+            .next_back()
+            .filter(|user| self.model.has_auth && *user != ROOT)
         {
             let client = self.connect_as(&[endpoint.to_owned()], user).await?;
             client
@@ -339,14 +278,23 @@ impl Model {
         let client = self.connect(endpoint).await?;
         let keys = client.get(KeyRange::prefix("key-")).await?.kvs;
         let leases = client.lease_list().await?.leases;
-        let leases = leases.iter().map(|lease| lease.id).collect();
+        let leases = BTreeSet::from_iter(leases.iter().map(|lease| lease.id));
         let users = BTreeSet::from_iter(client.user_list().await?.users);
         let roles = BTreeSet::from_iter(client.role_list().await?.roles);
         let kept = [
-            ("keys", keys.iter().eq(self.keys.values())),
-            ("leases", self.leases.is_subset(&leases)),
-            ("users", self.users.is_subset(&users)),
-            ("roles", self.users.is_subset(&roles)),
+            ("keys", keys.iter().eq(self.model.keys.values())),
+            (
+                "leases",
+                self.model.leases.keys().all(|it| leases.contains(it)),
+            ),
+            (
+                "users",
+                self.model.users.keys().all(|it| users.contains(it)),
+            ),
+            (
+                "roles",
+                self.model.users.keys().all(|it| roles.contains(it)),
+            ),
         ];
         Ok(kept
             .iter()
@@ -370,7 +318,9 @@ impl Model {
         same(
             "answer to a stranger",
             refusal,
-            self.has_auth.then(|| ApiError::UserNameIsEmpty.to_string()),
+            self.model
+                .has_auth
+                .then(|| ApiError::UserNameIsEmpty.to_string()),
         )
     }
 
@@ -386,10 +336,23 @@ impl Model {
     }
 }
 
+/// Puts a value with its lease, or deletes the key.
+fn write_of(key: Bytes, content: Option<(Bytes, i64)>) -> Write {
+    match content {
+        Some((value, lease)) => Write::Put(PutRequest {
+            key,
+            value,
+            lease,
+            ..PutRequest::default()
+        }),
+        None => Write::Delete(key.clone(), [&key[..], b"\0"].concat().into()),
+    }
+}
+
 /// The changes of these revisions, and of all between them.
-async fn changes_between(client: &Client, first: i64, last: i64) -> Result<Vec<Change>> {
-    let mut watcher = Model::watch_from(client, first);
-    let mut changes: Vec<Change> = Vec::new();
+async fn changes_between(client: &Client, first: i64, last: i64) -> Result<Vec<Event>> {
+    let mut watcher = Contents::watch_from(client, first);
+    let mut changes: Vec<Event> = Vec::new();
     while changes.last().map_or(first - 1, |(revision, ..)| *revision) < last {
         let next = tokio::time::timeout(PATIENCE, watcher.next()).await;
         let next = next.context("the history ends early")?;
@@ -398,13 +361,25 @@ async fn changes_between(client: &Client, first: i64, last: i64) -> Result<Vec<C
     Ok(changes)
 }
 
-pub(super) fn changes_in(response: WatchResponse) -> Result<Vec<Change>> {
+pub(super) fn changes_in(response: WatchResponse) -> Result<Vec<Event>> {
     let changes = response.events.into_iter().map(|event| {
         let is_put = event.r#type() == EventType::Put;
         let row = event.kv.context("an event has a key")?;
         Ok((row.mod_revision, row.key, is_put.then_some(row.value)))
     });
     changes.collect()
+}
+
+fn same_keys<K: Ord + Clone + Debug, V>(
+    what: &str,
+    found: impl IntoIterator<Item = K>,
+    expected: &BTreeMap<K, V>,
+) -> Result<()> {
+    same(
+        what,
+        BTreeSet::from_iter(found),
+        expected.keys().cloned().collect(),
+    )
 }
 
 fn same<T: PartialEq + Debug>(what: &str, found: T, expected: T) -> Result<()> {

@@ -1,37 +1,41 @@
-//! The rows that a sequence of requests must leave in each bucket. It shares no code with the server.
+//! The state that a sequence of requests must leave. It shares no code with the server.
+
+mod change;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Debug;
 
-use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
-use ferrod_proto::authpb::{Permission, Role, User};
-use ferrod_proto::leasepb::Lease;
+use ferrod_proto::authpb::Permission;
 use ferrod_proto::mvccpb::KeyValue;
 
-use super::super::export::{Export, History};
-use super::change::{Change, Write};
+pub(crate) use change::{Change, LONG_TTL, OUTSIDER, ROOT, Write};
+
+/// The place of a row in the history: its revision, and its number within that.
+pub(crate) type Place = (i64, i64);
+
+/// A row of the bucket `key`. One that deletes has only a key, and so version 0.
+pub(crate) type History = BTreeMap<Place, KeyValue>;
 
 /// The state of a cluster.
-#[derive(Debug)]
-pub(super) struct Model {
-    pub(super) revision: i64,
-    pub(super) compacted: Option<i64>,
-    keys: BTreeMap<Bytes, KeyValue>,
+#[derive(Debug, Clone)]
+pub(crate) struct Model {
+    pub(crate) revision: i64,
+    pub(crate) compacted: Option<i64>,
+    pub(crate) keys: BTreeMap<Bytes, KeyValue>,
     /// Also what was compacted.
-    history: History,
+    pub(crate) history: History,
     /// The time to live of each.
-    pub(super) leases: BTreeMap<i64, i64>,
+    pub(crate) leases: BTreeMap<i64, i64>,
     /// The roles of each.
-    pub(super) users: BTreeMap<String, BTreeSet<String>>,
+    pub(crate) users: BTreeMap<String, BTreeSet<String>>,
     /// The permissions of each, by their keys.
-    pub(super) roles: BTreeMap<String, BTreeMap<Bytes, Permission>>,
-    pub(super) has_auth: bool,
-    auth_revision: i64,
+    pub(crate) roles: BTreeMap<String, BTreeMap<Bytes, Permission>>,
+    pub(crate) has_auth: bool,
+    pub(crate) auth_revision: i64,
 }
 
 impl Model {
-    pub(super) fn new() -> Model {
+    pub(crate) fn new() -> Model {
         Model {
             revision: 1,
             compacted: None,
@@ -46,7 +50,7 @@ impl Model {
     }
 
     /// The state right after the request that made this revision.
-    pub(super) fn at(revision: i64, changes: &[Change]) -> Model {
+    pub(crate) fn at(revision: i64, changes: &[Change]) -> Model {
         let mut model = Model::new();
         for change in changes {
             if model.revision < revision {
@@ -56,16 +60,7 @@ impl Model {
         model
     }
 
-    /// Whether a snapshot has any of the states with this revision.
-    pub(super) fn has_passed(revision: i64, changes: &[Change], export: &Export) -> bool {
-        let mut model = Model::new();
-        changes.iter().any(|change| {
-            model.apply(change);
-            model.revision == revision && model.check(export).is_ok()
-        })
-    }
-
-    pub(super) fn apply(&mut self, change: &Change) {
+    pub(crate) fn apply(&mut self, change: &Change) {
         match change.clone() {
             Change::Write(write) => self.write(vec![write]),
             Change::Txn(key, version, [then, otherwise]) => {
@@ -110,7 +105,8 @@ impl Model {
         self
     }
 
-    fn write(&mut self, writes: Vec<Write>) {
+    /// Applies the writes of one transaction.
+    pub(crate) fn write(&mut self, writes: Vec<Write>) {
         let (revision, mut rows) = (self.revision + 1, Vec::new());
         for write in writes {
             match write {
@@ -149,69 +145,5 @@ impl Model {
         self.revision += i64::from(!rows.is_empty());
         let places = (0..).map(|number| (self.revision, number));
         self.history.extend(places.zip(rows));
-    }
-
-    /// Compares each bucket of a snapshot, except for those of the members.
-    pub(super) fn check(&self, export: &Export) -> Result<()> {
-        let compacted = export.number("meta", "scheduledCompactRev")?;
-        same("meta", [compacted], [self.compacted])?;
-        let [found, wanted] = [export.history()?, self.history.clone()]
-            .map(|history| readable(history, compacted.unwrap_or(0)));
-        same("key", found, wanted)?;
-
-        let leases = export.messages::<Lease>("lease")?.into_iter();
-        let leases = leases.map(|lease| (lease.id, lease.ttl));
-        same("lease", leases, self.leases.clone())?;
-
-        let users = export.messages::<User>("authUsers")?;
-        let has_password = |user: &User| user.password.starts_with(b"$2");
-        ensure!(users.iter().all(has_password), "{users:?}");
-        let found = users.into_iter().map(|user| (user.name, user.roles));
-        let wanted = (self.users.clone().into_iter())
-            .map(|(name, roles)| (name.into(), roles.into_iter().collect()));
-        same("authUsers", found, wanted)?;
-
-        let wanted = self.roles.clone().into_iter().map(|(name, rights)| Role {
-            name: name.into(),
-            key_permission: rights.into_values().collect(),
-        });
-        same("authRoles", export.messages("authRoles")?, wanted)?;
-
-        let is_enabled = export.rows("auth")?.remove(&b"authEnabled"[..]);
-        let found = (
-            is_enabled.is_some_and(|value| value[..] == [1]),
-            export.number("auth", "authRevision")?.unwrap_or(1),
-        );
-        same("auth", [found], [(self.has_auth, self.auth_revision)])?;
-        same("alarm", export.rows("alarm")?, [])
-    }
-}
-
-/// Leaves out the rows that no read can see after a compaction. A snapshot may still have them.
-fn readable(mut history: History, compacted: i64) -> History {
-    let mut later = history.split_off(&(compacted + 1, 0));
-    let mut newest = BTreeMap::new();
-    for (place, row) in history {
-        newest.insert(row.key.clone(), (place, row));
-    }
-    later.extend(newest.into_values().filter(|(_, row)| row.version > 0));
-    later
-}
-
-/// Names the first row that differs.
-fn same<T: PartialEq + Debug>(
-    bucket: &str,
-    found: impl IntoIterator<Item = T>,
-    wanted: impl IntoIterator<Item = T>,
-) -> Result<()> {
-    let (mut found, mut wanted) = (found.into_iter(), wanted.into_iter());
-    loop {
-        match (found.next(), wanted.next()) {
-            (None, None) => return Ok(()),
-            (found, wanted) => (found == wanted).then_some(()).with_context(|| {
-                let [found, wanted] = [found, wanted].map(|row| format!("{row:?}"));
-                format!("bucket {bucket} has {found:.400}\ninstead of {wanted:.400}")
-            })?,
-        }
     }
 }
