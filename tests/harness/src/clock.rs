@@ -15,7 +15,20 @@ pub fn now() -> Instant {
 }
 
 /// Calls `probe` every few milliseconds until it gives a value or `limit` has passed.
-pub async fn poll<T>(limit: Duration, mut probe: impl AsyncFnMut() -> Option<T>) -> Option<T> {
+pub async fn poll<T>(limit: Duration, probe: impl AsyncFnMut() -> Option<T>) -> Option<T> {
+    poll_every(Duration::from_millis(5), limit, probe).await
+}
+
+/// The same ten times a second, for a probe that costs much or an event that takes seconds.
+pub async fn poll_slowly<T>(limit: Duration, probe: impl AsyncFnMut() -> Option<T>) -> Option<T> {
+    poll_every(Duration::from_millis(100), limit, probe).await
+}
+
+async fn poll_every<T>(
+    pause: Duration,
+    limit: Duration,
+    mut probe: impl AsyncFnMut() -> Option<T>,
+) -> Option<T> {
     let deadline = now() + limit;
     loop {
         if let Some(value) = probe().await {
@@ -24,6 +37,6 @@ pub async fn poll<T>(limit: Duration, mut probe: impl AsyncFnMut() -> Option<T>)
         if now() >= deadline {
             return None;
         }
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        tokio::time::sleep(pause).await;
     }
 }

@@ -1,5 +1,6 @@
 //! Members of one cluster as processes, called by their numbers: the first is 0.
 
+mod members_file;
 mod membership;
 mod requests;
 
@@ -13,6 +14,8 @@ use anyhow::{Context, Result};
 use super::{Client, Endpoints, Member, PATIENCE, Program, Setup};
 use crate::NetworkFaults;
 use crate::clock::poll;
+
+pub use members_file::Membership;
 
 /// A cluster on this machine. Dropping it kills all members.
 #[derive(Debug)]
@@ -75,6 +78,17 @@ impl Cluster {
         self.named += 1;
         let name = format!("m{}", self.named);
         Setup::named(&name, self.program.clone(), &self.folder.join(&name))
+    }
+
+    /// Changes how one member starts from now on.
+    pub fn configure_one(&mut self, member: usize, change: impl Fn(Setup) -> Setup) {
+        self.configure(|other, setup| {
+            if other == member {
+                change(setup)
+            } else {
+                setup
+            }
+        });
     }
 
     /// Changes how members start from now on. Each is told the names and addresses of the others
@@ -151,6 +165,15 @@ impl Cluster {
     /// When it does not run.
     pub fn kill(&mut self, member: usize) -> Result<()> {
         self.take(member)?.kill()
+    }
+
+    /// Kills a member, and deletes its data directory.
+    ///
+    /// # Errors
+    /// When it does not run.
+    pub fn wipe(&mut self, member: usize) -> Result<()> {
+        self.kill(member)?;
+        Ok(std::fs::remove_dir_all(self.setup(member).data_dir())?)
     }
 
     /// Kills all members that run.

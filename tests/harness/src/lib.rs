@@ -52,6 +52,7 @@ pub mod native;
 pub mod not_judged;
 pub mod page_cache;
 pub mod pages;
+pub mod parallel;
 pub mod programs;
 pub mod proxy;
 pub mod s3;
@@ -77,7 +78,7 @@ use anyhow::{Context, Result, ensure};
 
 pub use any_call::Messages;
 pub use client::Client;
-pub use cluster::Cluster;
+pub use cluster::{Cluster, Membership};
 pub use load::unique_key;
 pub use load::{Endpoints, Load, Workload, Written};
 pub use network_faults::{Faults, NetworkFaults};

@@ -102,9 +102,21 @@ impl Default for Load {
 impl Load {
     /// Starts clients that write unique keys, one after the other.
     pub fn start(endpoints: &Endpoints, clients: usize) -> Self {
+        Self::with_pause(endpoints, clients, Duration::ZERO)
+    }
+
+    /// The same with a pause after each write, for tests that mostly wait.
+    pub fn with_pause(endpoints: &Endpoints, clients: usize, pause: Duration) -> Self {
         let mut load = Self::default();
         for client in 0..clients {
-            load.add(endpoints.clone(), UniqueKeys { client, next: 0 });
+            load.add(
+                endpoints.clone(),
+                UniqueKeys {
+                    client,
+                    next: 0,
+                    pause,
+                },
+            );
         }
         load
     }
@@ -287,6 +299,7 @@ impl<W: Workload> Worker<W> {
 struct UniqueKeys {
     client: usize,
     next: u64,
+    pause: Duration,
 }
 
 impl Workload for UniqueKeys {
@@ -298,6 +311,10 @@ impl Workload for UniqueKeys {
             value: key.into(),
             ..PutRequest::default()
         })
+    }
+
+    fn pause(&mut self) -> Duration {
+        self.pause
     }
 }
 

@@ -174,6 +174,7 @@ pub struct Setup {
     others: Vec<String>,
     /// The flags by which it finds the members, instead of `others`.
     discovery: Vec<String>,
+    has_members_file: bool,
     /// The network namespace it runs in, if not that of the tests.
     namespace: Option<String>,
     /// The port on which its failpoints can be set, if it has any.
@@ -207,6 +208,7 @@ impl Setup {
             proxy: None,
             others: Vec::new(),
             discovery: Vec::new(),
+            has_members_file: false,
             namespace: None,
             failpoint_port: free_port()?,
             has_failpoints: false,
@@ -272,6 +274,23 @@ impl Setup {
             format!("--discovery-endpoints={service}"),
         ];
         self
+    }
+
+    /// Lets the member take its cluster and its advertised URLs from [`Setup::members_file`].
+    #[must_use]
+    pub fn with_members_file(mut self) -> Self {
+        self.has_members_file = true;
+        self
+    }
+
+    /// Whether it starts with `--members-file`.
+    pub fn has_members_file(&self) -> bool {
+        self.has_members_file
+    }
+
+    /// Its own copy of the members file.
+    pub fn members_file(&self) -> PathBuf {
+        self.dir.join("members.yaml")
     }
 
     /// Gives the member another name, and a fixed address and ports for clients and members. The
@@ -382,11 +401,6 @@ impl Setup {
         words.push(program.binary.clone().into());
         let mut command = Command::new(&words[0]);
         let (client, peer) = (self.endpoint(), self.peer_url());
-        let advertised = self.advertised_peer_url.as_ref().unwrap_or(&peer);
-        let members = match self.discovery.as_slice() {
-            [] => vec![format!("--initial-cluster={}", self.initial_cluster())],
-            flags => flags.to_vec(),
-        };
         let failpoints = format!("{}:{}", self.host, self.failpoint_port);
         let failpoints = self.has_failpoints.then_some(("GOFAIL_HTTP", failpoints));
         without_proxy(&mut command)
@@ -394,15 +408,29 @@ impl Setup {
             .arg(format!("--name={}", self.name))
             .arg(format!("--data-dir={}", self.data_dir().display()))
             .arg(format!("--listen-client-urls={client}"))
-            .arg(format!("--advertise-client-urls={client}"))
             .arg(format!("--listen-peer-urls={peer}"))
-            .arg(format!("--initial-advertise-peer-urls={advertised}"))
-            .args(members)
+            .args(self.cluster_flags())
             .args(&program.flags)
             .envs(program.variables.iter().cloned())
             .envs(failpoints)
             .stdin(Stdio::null());
         command
+    }
+
+    /// The flags that say who belongs to its cluster, and where the others reach it.
+    fn cluster_flags(&self) -> Vec<String> {
+        if self.has_members_file {
+            return vec![format!("--members-file={}", self.members_file().display())];
+        }
+        let mut flags = vec![
+            format!("--advertise-client-urls={}", self.endpoint()),
+            format!("--initial-advertise-peer-urls={}", self.advertised_url()),
+        ];
+        match self.discovery.as_slice() {
+            [] => flags.push(format!("--initial-cluster={}", self.initial_cluster())),
+            discovery => flags.extend_from_slice(discovery),
+        }
+        flags
     }
 
     /// Starts the member and waits until it serves.

@@ -100,3 +100,12 @@ pub fn tool(program: &Path, args: &[&str]) -> Result<String> {
     );
     Ok(String::from_utf8(output.stdout)?)
 }
+
+/// Runs a command that must succeed, while the clients of this thread go on.
+pub async fn output(mut command: Command) -> Result<String> {
+    let words: Vec<_> = command.get_args().map(ToOwned::to_owned).collect();
+    let ended = tokio::task::spawn_blocking(move || command.stdin(Stdio::null()).output());
+    let ended = ended.await??;
+    ensure!(ended.status.success(), "{words:?}: {}", text(&ended));
+    Ok(String::from_utf8(ended.stdout)?)
+}

@@ -1,12 +1,12 @@
 //! A place for the continuous backup, and the commands of `ferroctl` that read it.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use ferrod_harness::azurite::Azurite;
 use ferrod_harness::certificates::Certificates;
-use ferrod_harness::programs::{member_flags, text};
+use ferrod_harness::programs::{member_flags, output};
 use ferrod_harness::s3::{Condition, S3Server, Seaweed};
 use ferrod_harness::{Program, Setup};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
@@ -249,15 +249,6 @@ impl Bucket {
         let ended = tokio::task::spawn_blocking(move || command.output()).await??;
         ferrod_harness::programs::refuses(&ended, &[&format!("revision {revision}")])
     }
-}
-
-/// Runs a command that must succeed, while the clients of this thread go on.
-pub(crate) async fn output(mut command: Command) -> Result<String> {
-    let words: Vec<_> = command.get_args().map(ToOwned::to_owned).collect();
-    let ended = tokio::task::spawn_blocking(move || command.stdin(Stdio::null()).output());
-    let ended = ended.await??;
-    ensure!(ended.status.success(), "{words:?}: {}", text(&ended));
-    Ok(String::from_utf8(ended.stdout)?)
 }
 
 /// The number after the word "revision" in the last line.

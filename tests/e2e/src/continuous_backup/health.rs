@@ -7,10 +7,11 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
 use ferrod_harness::member_files::files;
+use ferrod_harness::programs::output;
 use ferrod_harness::s3::Condition;
 use ferrod_harness::{Cluster, PATIENCE, Program, run_test};
 
-use super::bucket::{Bucket, KEY, output, reported_revision};
+use super::bucket::{Bucket, KEY, reported_revision};
 use super::{Programs, Storage, put_noise, settle, wait_for_metric, wait_shipped};
 
 const OFTEN: &str = "--backup-check-interval=1s";

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use ferrod_harness::programs::{restore, tool};
+use ferrod_harness::programs::{output, restore, tool};
 use ferrod_harness::s3::Condition;
 use ferrod_harness::{Cluster, Program, binaries, run_test};
 
 use super::accidents::Standby;
-use super::bucket::{Bucket, output};
+use super::bucket::Bucket;
 use super::{Programs, Storage, put_noise, settle, wait_for_metric, wait_shipped};
 
 const OTHER_LINES: &str = "ferrod_backup_other_lines";

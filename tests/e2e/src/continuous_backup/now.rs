@@ -3,11 +3,11 @@
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use ferrod_harness::programs::refuses;
+use ferrod_harness::programs::{output, refuses};
 use ferrod_harness::s3::Condition;
 use ferrod_harness::{Cluster, run_test};
 
-use super::bucket::{output, reported_revision};
+use super::bucket::reported_revision;
 use super::{Programs, Storage, wait_for_metric, wait_shipped};
 
 impl Programs<'_> {

@@ -19,10 +19,10 @@ mod site;
 mod world;
 
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::not_judged::NotJudged;
+use ferrod_harness::parallel::side_by_side;
 use ferrod_harness::{Program, block_on};
 
 use bucket::Stranger;
@@ -90,15 +90,10 @@ pub fn run(options: &Options) -> Result<()> {
     }
     world::check().map_err(|error| NotJudged(format!("{error:#}")))?;
     let subject = Program::under_test(options.subject.as_deref())?;
-    let queue = Mutex::new(scripts.iter());
-    let next = || queue.lock().ok()?.next();
-    let work = |_| {
-        let scripts = std::iter::from_fn(next);
-        scripts
-            .filter(|(name, script)| passes(name, script, subject.path()))
-            .count()
-    };
-    let passed: usize = side_by_side(0..options.jobs, work).iter().sum();
+    let results = side_by_side(&scripts, options.jobs, |(name, script)| {
+        passes(name, script, subject.path())
+    });
+    let passed = results.into_iter().filter(|passed| *passed).count();
     let failed = scripts.len() - passed;
     println!("mishaps: {passed} passed, {failed} failed");
     ensure!(
@@ -160,7 +155,7 @@ fn compare(script: &Script, subject: &Path) -> Result<String> {
     };
     let compared = play(Lineup::Etcd, [script.all(); 2]).and_then(|etcd| {
         let (mut serving, mut faults) = (format!("etcd {etcd}"), String::new());
-        let outcomes = side_by_side(script.lineups(), |&lineup| {
+        let outcomes = side_by_side(script.lineups(), usize::MAX, |&lineup| {
             play(lineup, judge::expected(script, lineup, &etcd))
         });
         for (&lineup, outcome) in script.lineups().iter().zip(outcomes) {
@@ -174,25 +169,4 @@ fn compare(script: &Script, subject: &Path) -> Result<String> {
         Ok(serving)
     });
     compared.with_context(|| format!("logs kept in {}", folder.keep().display()))
-}
-
-/// Does the work for each item on a thread of its own.
-fn side_by_side<I: Send, T: Send>(
-    items: impl IntoIterator<Item = I>,
-    work: impl Fn(I) -> T + Sync,
-) -> Vec<T> {
-    std::thread::scope(|scope| {
-        let threads: Vec<_> = items
-            .into_iter()
-            .map(|item| scope.spawn(|| work(item)))
-            .collect();
-        threads
-            .into_iter()
-            .map(|thread| {
-                thread
-                    .join()
-                    .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-            })
-            .collect()
-    })
 }

@@ -51,7 +51,7 @@ const UNTIL_EMPTY: Duration = Duration::from_millis(500);
 pub(crate) async fn rejoin(target: &mut Target) -> Result<Vec<Measure>> {
     let keys = target.size.keys(KEYS);
     let lost = target.cluster.follower().await?;
-    lose(&mut target.cluster, lost)?;
+    target.cluster.wipe(lost)?;
     fill(target, keys).await?;
     replace(&mut target.cluster, lost).await?;
     let others = target.pids();
@@ -62,7 +62,7 @@ pub(crate) async fn rejoin(target: &mut Target) -> Result<Vec<Measure>> {
     let used_us = usage_of_all(&others)?.cpu_us - used.cpu_us;
     target.cluster.wait_ready(lost).await?;
 
-    lose(&mut target.cluster, lost)?;
+    target.cluster.wipe(lost)?;
     let turns = write_beside(target, lost, keys).await?;
     let (running, resting) = (turns.running.rate(), turns.resting.rate());
     Ok(vec![
@@ -94,12 +94,6 @@ async fn has_all(cluster: &mut Cluster, member: usize, keys: u64) -> Result<()> 
     let log = cluster.setup(member).log_tail(5);
     ensure!(arrived, "it has ended\n{log}");
     Ok(())
-}
-
-/// Takes everything from a member.
-fn lose(cluster: &mut Cluster, lost: usize) -> Result<()> {
-    cluster.kill(lost)?;
-    Ok(std::fs::remove_dir_all(cluster.setup(lost).data_dir())?)
 }
 
 /// Puts at the others while a copy is on its way.

@@ -3,11 +3,12 @@
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use ferrod_harness::programs::output;
 use ferrod_harness::{HOLD, Program, binaries};
 
 use super::super::contents::Contents;
 use super::Operator;
-use crate::continuous_backup::bucket::{Bucket, Window, output};
+use crate::continuous_backup::bucket::{Bucket, Window};
 use crate::continuous_backup::{Storage, wait_shipped};
 
 /// Three of the model's keys have this prefix, and the others must stay as they are.

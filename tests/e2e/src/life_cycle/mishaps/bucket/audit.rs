@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use ferrod_harness::clock::{now, poll};
+use ferrod_harness::programs::output;
 use ferrod_harness::{Client, PATIENCE, Setup, binaries};
 use ferrod_proto::etcdserverpb::{RangeRequest, RangeResponse};
 use ferrod_proto::mvccpb::KeyValue;
@@ -19,7 +20,6 @@ use super::super::script::Kind;
 use super::super::site::Site;
 use super::super::world::endpoint;
 use super::Backup;
-use crate::continuous_backup::bucket::output;
 
 /// No alert about the backup waits longer before it fires.
 const ALERT_DELAY: Duration = Duration::from_secs(17 * 60);

@@ -11,7 +11,7 @@ use std::process::{Child, Command};
 use anyhow::{Context, Result, bail};
 use ferrod_harness::clock::poll;
 use ferrod_harness::member_files::member_dir;
-use ferrod_harness::programs::member_flags;
+use ferrod_harness::programs::{member_flags, output};
 use ferrod_harness::{Client, PATIENCE, Program, binaries};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
@@ -22,7 +22,7 @@ use super::super::script::{Kind, Lineup, Mishap, Script};
 use super::super::site::Site;
 use super::super::world::{self, endpoint};
 use super::{Backup, SHORT_RETENTION};
-use crate::continuous_backup::bucket::{output, reported_revision};
+use crate::continuous_backup::bucket::reported_revision;
 
 /// The file that says that the stranger has written, or that its restore was refused.
 const BEGUN: &str = "begun";
