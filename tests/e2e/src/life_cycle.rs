@@ -21,6 +21,7 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, bail};
 use ferrod_harness::{Program, run_test};
 
+pub(crate) use operation::Mode;
 use operation::Shape;
 pub use operation::{Operation, Step};
 use operator::Operator;
@@ -50,6 +51,9 @@ pub struct Options {
     /// `full-disk` the right to mount
     #[arg(long, value_delimiter = ',')]
     pub without: Vec<Operation>,
+    /// Changes members through `--members-file`, and kills leaders between their steps
+    #[arg(long)]
+    pub members_file: bool,
     /// Runs these steps in place of random ones, as a failure has printed them
     #[arg(long, value_delimiter = ',')]
     pub replay: Vec<Step>,
@@ -64,11 +68,15 @@ pub struct Options {
 /// If a member differs from the model, or an operation fails. The sequence is shrunk first.
 pub fn run(options: &Options) -> Result<()> {
     let program = Program::under_test(options.subject.as_deref())?;
+    let (mode, flag) = match options.members_file {
+        true => (Mode::MembersFile, " --members-file"),
+        false => (Mode::Commands, ""),
+    };
     if !options.replay.is_empty() {
-        return live(&program, &options.replay);
+        return live(&program, mode, &options.replay);
     }
     let operations = Operation::all().filter(|operation| !options.without.contains(operation));
-    let operations: Vec<_> = operations.collect();
+    let operations: Vec<_> = operations.filter(|it| mode.allows(*it)).collect();
     let possible = operation::possible_pairs(&operations);
     let mut covered = BTreeSet::new();
     for seed in options.seed
@@ -81,12 +89,12 @@ pub fn run(options: &Options) -> Result<()> {
         }
         let steps = operation::plan(&operations, seed, options.steps, &mut covered);
         println!("seed {seed}: {}", list(&steps));
-        if let Err(error) = live(&program, &steps) {
+        if let Err(error) = live(&program, mode, &steps) {
             println!("{error:#}\nlooking for a shorter sequence");
-            let fails = |steps: &[Step]| live(&program, steps).is_err();
+            let fails = |steps: &[Step]| live(&program, mode, steps).is_err();
             let shrunk = list(&shrink(steps, fails));
             return Err(error.context(format!(
-                "repeat with: cargo xtask e2e life-cycle --replay {shrunk}"
+                "repeat with: cargo xtask e2e life-cycle{flag} --replay {shrunk}"
             )));
         }
     }
@@ -114,18 +122,22 @@ const SEEDS_MAX: u64 = 200;
 /// # Errors
 /// As [`run`].
 pub fn replay(program: &Program, steps: &str) -> Result<()> {
-    let steps: Result<Vec<Step>, _> = steps.split(',').map(str::parse).collect();
-    live(program, &steps.map_err(anyhow::Error::msg)?)
+    replay_in(program, Mode::Commands, steps)
 }
 
-fn live(program: &Program, steps: &[Step]) -> Result<()> {
+pub(crate) fn replay_in(program: &Program, mode: Mode, steps: &str) -> Result<()> {
+    let steps: Result<Vec<Step>, _> = steps.split(',').map(str::parse).collect();
+    live(program, mode, &steps.map_err(anyhow::Error::msg)?)
+}
+
+fn live(program: &Program, mode: Mode, steps: &[Step]) -> Result<()> {
     // With a small quota, little free space is worth a copy. Other sequences have the default.
     let program = match steps.iter().any(|step| step.operation == Operation::Shrink) {
         true => program.clone().flag("--quota-backend-bytes=16777216"),
         false => program.clone(),
     };
     run_test(async |folder| {
-        let mut operator = Operator::begin(&program, folder, Shape::FIRST.members).await?;
+        let mut operator = Operator::begin_in(mode, &program, folder, Shape::FIRST.members).await?;
         for (number, step) in steps.iter().enumerate() {
             let done = operator.take(*step).await;
             done.with_context(|| format!("step {number}, {step}"))?;

@@ -10,6 +10,9 @@ use ferrod_proto::mvccpb::KeyValue;
 
 pub(crate) use change::{Change, LONG_TTL, OUTSIDER, ROOT, Write};
 
+/// `cluster recover` raises the revision by this.
+pub(crate) const RECOVERY_BUMP: i64 = 1_000_000_000;
+
 /// The place of a row in the history: its revision, and its number within that.
 pub(crate) type Place = (i64, i64);
 

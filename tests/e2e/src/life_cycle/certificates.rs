@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
+use ferrod_client::tls::KeyPair;
 use ferrod_harness::Program;
 use ferrod_harness::certificates::{issue, new_ca, replace, replace_pair};
 use ferrod_tls::sets::{Ca, Purpose};
@@ -13,6 +14,7 @@ const NAME: &str = "peer";
 pub(super) struct PeerCertificates {
     folder: PathBuf,
     ca: Ca,
+    pair: KeyPair,
     renewals: u64,
 }
 
@@ -20,13 +22,15 @@ impl PeerCertificates {
     /// Writes the first files, and adds the flags for them.
     pub(super) fn new(folder: &Path, program: Program) -> Result<(PeerCertificates, Program)> {
         std::fs::create_dir_all(folder)?;
+        let ca = new_ca("ca-0")?;
         let certificates = PeerCertificates {
             folder: folder.to_owned(),
-            ca: new_ca("ca-0")?,
+            pair: issue(&ca, Purpose::Both, 1, folder, NAME)?,
+            ca,
             renewals: 0,
         };
         replace(&certificates.ca_file(), certificates.ca.pem().as_bytes())?;
-        let pair = issue(&certificates.ca, Purpose::Both, 1, folder, NAME)?;
+        let pair = &certificates.pair;
         let program = program
             .peers_over_tls()
             .flag("--peer-client-cert-auth")
@@ -48,6 +52,15 @@ impl PeerCertificates {
         replace(&self.ca_file(), next.pem().as_bytes())?;
         self.ca = next;
         Ok(())
+    }
+
+    /// The flags with which ferroctl calls a peer port.
+    pub(super) fn ferroctl_flags(&self) -> [String; 3] {
+        [
+            format!("--cacert={}", self.ca_file().display()),
+            format!("--cert={}", self.pair.cert.display()),
+            format!("--key={}", self.pair.key.display()),
+        ]
     }
 
     fn ca_file(&self) -> PathBuf {

@@ -14,7 +14,7 @@ use ferrod_harness::PATIENCE;
 use ferrod_harness::users::password_of;
 use ferrod_proto::ApiError;
 
-use crate::model::{Change, LONG_TTL, Model, ROOT, Write};
+use crate::model::{Change, LONG_TTL, Model, RECOVERY_BUMP, ROOT, Write};
 
 /// Number of different keys, so that they are overwritten and deleted, too.
 const KEYS: u8 = 12;
@@ -196,6 +196,12 @@ impl Contents {
     pub(super) async fn compact(&mut self, client: &Client) -> Result<()> {
         self.send(client, Change::Compact(self.model.revision))
             .await
+    }
+
+    /// Follows `cluster recover`, which raises the revision and marks it as compacted.
+    pub(super) fn note_recovery(&mut self) {
+        self.model.revision += RECOVERY_BUMP;
+        self.model.apply(&Change::Compact(self.model.revision));
     }
 
     /// Enables or disables authentication.

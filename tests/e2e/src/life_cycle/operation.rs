@@ -87,6 +87,24 @@ pub struct Step {
     pub(super) choice: u8,
 }
 
+/// How the operator changes members.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mode {
+    /// By `member add` and `member remove`, as with etcd.
+    Commands,
+    /// By editing the members file.
+    MembersFile,
+}
+
+impl Mode {
+    /// The file admits no etcd, and adds each voter as a learner anyway.
+    pub(super) fn allows(self, operation: Operation) -> bool {
+        use Operation as O;
+        self == Mode::Commands
+            || !matches!(operation, O::AddLearner | O::EtcdInPlace | O::EtcdJoins)
+    }
+}
+
 /// What decides which operations are possible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Shape {

@@ -3,6 +3,7 @@
 mod continuous_backup;
 mod etcd_members;
 mod full_disk;
+mod members_file;
 mod other_programs;
 
 use std::fs;
@@ -20,13 +21,14 @@ use ferrod_proto::ApiError;
 use super::bystanders::Bystanders;
 use super::certificates::PeerCertificates;
 use super::contents::Contents;
-use super::operation::{Operation, Step};
+use super::operation::{Mode, Operation, Step};
 use continuous_backup::ContinuousBackup;
 
 /// A cluster, what it must contain, and its latest backup.
 pub(super) struct Operator {
     /// With the flags that etcd and earlier releases take too.
     pub(super) program: Program,
+    mode: Mode,
     folder: PathBuf,
     certificates: PeerCertificates,
     pub(super) cluster: Cluster,
@@ -46,6 +48,15 @@ impl Operator {
         folder: &Path,
         members: usize,
     ) -> Result<Operator> {
+        Operator::begin_in(Mode::Commands, program, folder, members).await
+    }
+
+    pub(super) async fn begin_in(
+        mode: Mode,
+        program: &Program,
+        folder: &Path,
+        members: usize,
+    ) -> Result<Operator> {
         // Without the check, members can change without waiting for seconds after each start.
         let program = program
             .clone()
@@ -56,10 +67,20 @@ impl Operator {
             .flag("--bcrypt-cost=4")
             .behind_proxy();
         let (certificates, program) = PeerCertificates::new(&folder.join("certificates"), program)?;
-        let cluster = Cluster::start(program.clone(), &folder.join("first"), members).await?;
+        let mut cluster = Cluster::new(program.clone(), &folder.join("first"), members)?;
+        match mode {
+            Mode::Commands => cluster.start_all().await?,
+            Mode::MembersFile => {
+                let flags = certificates.ferroctl_flags();
+                cluster
+                    .init(members, &flags.each_ref().map(String::as_str))
+                    .await?;
+            }
+        }
         let contents = Contents::begin(&cluster.setup(0).endpoint()).await?;
         let mut operator = Operator {
             program,
+            mode,
             folder: folder.to_owned(),
             certificates,
             cluster,
@@ -82,7 +103,10 @@ impl Operator {
             true => Some(self.begin_bystanders().await?),
             false => None,
         };
-        self.carry_out(step, member).await?;
+        match self.mode {
+            Mode::Commands => self.carry_out(step, member).await?,
+            Mode::MembersFile => self.carry_out_with_file(step, member).await?,
+        }
         if let Some(bystanders) = bystanders {
             self.end_bystanders(bystanders).await?;
         }
@@ -363,10 +387,7 @@ impl Operator {
 
     fn set_program(&mut self, member: usize, program: &Program) {
         self.cluster
-            .configure(|other, setup| match other == member {
-                true => setup.program(program.clone()),
-                false => setup,
-            });
+            .configure_one(member, |setup| setup.program(program.clone()));
     }
 
     async fn remove(&mut self, member: usize, is_lost: bool) -> Result<()> {

@@ -166,10 +166,7 @@ impl Site {
         self.kill(Members::from_iter([member]));
         self.machines.borrow_mut()[member].started = Some(now());
         let mut cluster = self.cluster.borrow_mut();
-        cluster.configure(|other, setup| match other == member {
-            true => setup.program(program.clone()),
-            false => setup,
-        });
+        cluster.configure_one(member, |setup| setup.program(program.clone()));
         cluster.spawn(member)
     }
 
