@@ -28,7 +28,7 @@ use ferrod_harness::{Program, block_on};
 use bucket::Stranger;
 use outcome::{Outcome, Phases};
 use play::Play;
-use script::{Kind, Lineup, Members, Script};
+use script::{Deployment, Kind, Lineup, Members, Script};
 
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
@@ -45,6 +45,9 @@ pub struct Options {
     /// Takes the mishaps of the continuous backup, for seeds and for --each
     #[arg(long)]
     bucket: bool,
+    /// Gives ferrod a members file: then all members must come back while a majority has its data
+    #[arg(long, conflicts_with = "bucket")]
+    members_file: bool,
     /// Plays this script in place of seeds, as a failure has printed it
     #[arg(long)]
     replay: Vec<Script>,
@@ -128,6 +131,11 @@ fn scripts(options: &Options) -> Vec<(String, Script)> {
         numbered(options.replay.clone())
     };
     scripts.retain(|(_, script)| !script.has(&options.without));
+    if options.members_file {
+        for (_, script) in &mut scripts {
+            script.deployment = Deployment::MembersFile;
+        }
+    }
     scripts
 }
 

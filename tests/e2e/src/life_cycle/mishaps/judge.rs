@@ -81,7 +81,19 @@ fn with_full_disk(case: &Case<'_>) -> Members {
     }
 }
 
-/// The members that must serve, given what etcd has done.
+/// The last release lacks the flag, and the file overrules these others.
+fn refused_with_file(case: &Case<'_>) -> Members {
+    let script = case.script;
+    match script.has_members_file() && !case.is_over {
+        true => script
+            .struck_by(&[Kind::OldImage])
+            .with(script.with_flag(&["name", "force-new-cluster"])),
+        false => Members::default(),
+    }
+}
+
+/// The members that must serve, given what etcd has done. With a members file, whatever leaves a
+/// majority with its data must heal completely.
 pub(super) fn expected(script: &Script, lineup: Lineup, etcd: &Outcome) -> Phases<Members> {
     let ferrod = script.all().without(script.etcd(lineup));
     // Whether such an etcd member comes back or panics depends on who leads at that moment.
@@ -94,7 +106,14 @@ pub(super) fn expected(script: &Script, lineup: Lineup, etcd: &Outcome) -> Phase
             is_over: phase == 1,
             serving: etcd.serving[phase].among(script.all()),
         };
-        let mut excused = Members::default();
+        // The file binds a directory to its name, so a swap leaves no majority with its own data.
+        if script.has_members_file() && script.has(&[Kind::Swap]) {
+            return Members::default();
+        }
+        if script.has_members_file() && case.is_over && script.keeps_data() {
+            return script.all();
+        }
+        let mut excused = refused_with_file(&case);
         for (_, difference) in DIFFERENCES {
             if let Difference::Absent(members) = difference {
                 excused = excused.with(members(&case));
@@ -138,7 +157,7 @@ pub(super) fn faults(
     etcd: &Outcome,
 ) -> Vec<String> {
     let mut faults = Vec::from_iter(seen.backup_faults.iter().cloned());
-    if script.keeps_data() {
+    if script.keeps_writes(lineup) {
         let wrong = seen.wrong.iter();
         faults.extend(wrong.map(|(member, what)| format!("member {} {what}", member + 1)));
     }
@@ -149,9 +168,7 @@ pub(super) fn faults(
         for member in missing.filter(|_| !is_stopped_by_etcd) {
             let error = seen.errors[phase].get(&member).map_or("", String::as_str);
             let (member, when) = (member + 1, PHASES[phase]);
-            faults.push(format!(
-                "member {member} does not serve {when}, as with etcd: {error}"
-            ));
+            faults.push(format!("member {member} does not serve {when}: {error}"));
         }
     }
     for (request, refusal) in &seen.requests {
@@ -263,6 +280,19 @@ mod tests {
         let refuse =
             |seen: &mut Outcome| seen.requests = [("a put".into(), Some("no".into()))].into();
         check("down@1", refuse, Some("etcd takes a put"));
+    }
+
+    #[test]
+    fn with_a_members_file_a_minority_heals_and_an_empty_majority_waits() {
+        let script = |mishaps| {
+            format!("members-file/3/leader=1/etcd=3/{mishaps}")
+                .parse::<Script>()
+                .unwrap()
+        };
+        let after =
+            |mishaps| expected(&script(mishaps), Lineup::Ferrod, &Outcome::default())[1].count();
+        assert_eq!((after("wipe@1"), after("wipe@12")), (3, 0));
+        assert!(script("wipe@12").keeps_writes(Lineup::Ferrod));
     }
 
     #[test]

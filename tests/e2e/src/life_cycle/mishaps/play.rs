@@ -174,12 +174,12 @@ impl Day<'_> {
         outcome: &mut Outcome,
     ) -> Result<()> {
         let Play { script, lineup, .. } = self.play;
-        if !script.keeps_data() {
+        if !script.keeps_writes(*lineup) {
             // Answers of processes that were just killed may still be on their way.
             sleep(PAUSE).await;
             self.clients.forget_writes();
         }
-        if !script.keeps_data() || script.unreliable(*lineup).count() > 0 {
+        if !script.keeps_writes(*lineup) || script.unreliable(*lineup).count() > 0 {
             requests.written.clear();
         }
         sleep(DWELL).await;

@@ -20,6 +20,8 @@ pub(super) enum Deployment {
     StatefulSet,
     /// Names. All members list all, for ever.
     Systemd,
+    /// The same for etcd, but ferrod has `--members-file`. No seed draws it.
+    MembersFile,
 }
 
 impl Deployment {
@@ -182,9 +184,13 @@ impl Script {
     }
 
     fn around(rng: &mut Rng, size: usize, mishaps: Vec<Mishap>) -> Script {
-        let deployments = match mishaps.iter().any(|mishap| mishap.kind.needs_names()) {
+        let deployments: &[_] = match mishaps.iter().any(|mishap| mishap.kind.needs_names()) {
             true => &[Deployment::StatefulSet, Deployment::Systemd],
-            false => Deployment::value_variants(),
+            false => &[
+                Deployment::Kubeadm,
+                Deployment::StatefulSet,
+                Deployment::Systemd,
+            ],
         };
         let etcd_count = rng.usize(1..=2);
         Script {
@@ -198,10 +204,14 @@ impl Script {
 
     /// The lineups that are compared with etcd.
     pub(super) fn lineups(&self) -> &'static [Lineup] {
-        match self.size {
-            1 => &[Lineup::Ferrod],
-            _ => &[Lineup::Ferrod, Lineup::Mixed],
+        match self.size == 1 || self.has_members_file() {
+            true => &[Lineup::Ferrod],
+            false => &[Lineup::Ferrod, Lineup::Mixed],
         }
+    }
+
+    pub(super) fn has_members_file(&self) -> bool {
+        self.deployment == Deployment::MembersFile
     }
 
     /// The members of the cluster.
@@ -272,6 +282,13 @@ impl Script {
     pub(super) fn keeps_data(&self) -> bool {
         self.is_majority(self.all().without(self.without_data()))
             && (self.size == 1 || self.with_flag(&["force-new-cluster"]).count() == 0)
+    }
+
+    /// Whether each member that answers must have all acknowledged writes. With a members file, only
+    /// a majority of old directories excuses a loss: empty ones wait.
+    pub(super) fn keeps_writes(&self, lineup: Lineup) -> bool {
+        let has_old_data = self.has(&[Kind::Revert, Kind::RevertOlder]);
+        self.keeps_data() || self.has_members_file() && lineup == Lineup::Ferrod && !has_old_data
     }
 
     /// The processes of etcd that may serve an empty or old store, which is no fault of ferrod.

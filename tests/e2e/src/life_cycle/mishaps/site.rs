@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use ferrod_harness::clock::{now, poll};
+use ferrod_harness::programs::output;
 use ferrod_harness::{Client, Cluster, PATIENCE, Program, Setup};
 use ferrod_proto::etcdserverpb::{MemberAddRequest, MemberPromoteRequest};
 use rustix::process::{Pid, Signal, kill_process};
@@ -95,6 +96,12 @@ impl Site {
     /// Founds the cluster as its deployment does, and waits until it serves.
     pub(super) async fn found(&mut self) -> Result<()> {
         let script = self.script.clone();
+        let has_file = script.has_members_file() && self.lineup == Lineup::Ferrod;
+        if has_file {
+            let cluster = self.cluster.get_mut();
+            cluster.configure(|_, setup| setup.with_members_file());
+            cluster.list_voters(script.size)?;
+        }
         for member in script.all().iter() {
             match script.deployment {
                 Deployment::Kubeadm if member > 0 => self.join(member).await?,
@@ -102,6 +109,9 @@ impl Site {
             }
         }
         let cluster = self.cluster.get_mut();
+        if has_file {
+            output(cluster.cluster_command(0, &["init"])?).await?;
+        }
         for member in script.all().iter() {
             cluster.wait_ready(member).await?;
             self.ids.push(cluster.id(member).await?);
