@@ -63,6 +63,10 @@ pub(crate) enum Kind {
     ConvertedFromEtcd,
     /// With this number of etcds.
     PutBesideEtcd(usize),
+    ReplaceWithFile,
+    ResizeWithFile,
+    RecoverWithFile,
+    IdleWithFile,
 }
 
 /// A row of the table.
@@ -415,6 +419,16 @@ impl Scenario {
             Kind::RolledFromEtcd => cluster::rolled(target).await,
             Kind::ConvertedFromEtcd => cluster::converted(target).await,
             Kind::PutBesideEtcd(etcds) => cluster::beside_etcd(target, etcds).await,
+            // Nothing in etcd corresponds to these.
+            Kind::ReplaceWithFile | Kind::ResizeWithFile | Kind::RecoverWithFile
+                if target.is_etcd() =>
+            {
+                Ok(Vec::new())
+            }
+            Kind::ReplaceWithFile => cluster::members_file::replace(target).await,
+            Kind::ResizeWithFile => cluster::members_file::resize(target).await,
+            Kind::RecoverWithFile => cluster::members_file::recover(target).await,
+            Kind::IdleWithFile => cluster::members_file::idle(target).await,
             Kind::SnapshotSave => backups::save(target, keys).await,
             Kind::Defragment => defrag::stall(target, keys).await,
             Kind::Restore => backups::restore(target).await,

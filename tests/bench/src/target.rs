@@ -94,6 +94,10 @@ impl Target {
         self.tls.clone().context("only a sole member serves TLS")
     }
 
+    pub(crate) fn is_etcd(&self) -> bool {
+        self.binary.ends_with("etcd")
+    }
+
     /// The client port of the first member.
     pub(crate) fn port(&self) -> u16 {
         self.cluster.setup(0).client_port()

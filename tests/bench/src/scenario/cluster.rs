@@ -2,6 +2,7 @@
 
 mod failover;
 mod from_etcd;
+pub(super) mod members_file;
 mod rejoin;
 mod slow_disk;
 
@@ -154,6 +155,41 @@ pub(crate) const CLUSTER: &[Scenario] = &[
         content: Content::Random(256),
         kind: Kind::PutBesideEtcd(1),
         demands: &[("rate", at_least(1.0, 1.5))],
+    },
+    Scenario {
+        name: "file-replace",
+        work: "members file: a follower restarts without its disk, beside 1000 puts/s",
+        keys: 0,
+        content: Content::Random(256),
+        kind: Kind::ReplaceWithFile,
+        demands: &[("until it votes", below(15.0, 7.0))],
+    },
+    Scenario {
+        name: "file-resize",
+        work: "members file: 3 → 5 → 3 members and a replacement, with 1000 puts/s at the two others",
+        keys: 0,
+        content: Content::Random(256),
+        kind: Kind::ResizeWithFile,
+        demands: &[
+            ("longest wait", below(500.0, 100.0)),
+            ("requests lost", below(0.0, 0.0)),
+        ],
+    },
+    Scenario {
+        name: "file-recover",
+        work: "members file: two of three members die under 1000 puts/s, then `cluster recover --yes`",
+        keys: 0,
+        content: Content::Random(256),
+        kind: Kind::RecoverWithFile,
+        demands: &[("until the first put", below(10.0, 2.0))],
+    },
+    Scenario {
+        name: "file-idle",
+        work: "members file: three idle members",
+        keys: 0,
+        content: Content::Random(256),
+        kind: Kind::IdleWithFile,
+        demands: &[("cpu", at_most(1.0, 0.5))],
     },
 ];
 
