@@ -97,7 +97,11 @@ pub(crate) async fn wait_shipped(cluster: &Cluster, revision: i64) -> Result<()>
 }
 
 /// Waits until the metric of any member has such a value.
-async fn wait_for_metric(cluster: &Cluster, name: &str, fits: impl Fn(f64) -> bool) -> Result<()> {
+pub(crate) async fn wait_for_metric(
+    cluster: &Cluster,
+    name: &str,
+    fits: impl Fn(f64) -> bool,
+) -> Result<()> {
     let found = poll(PATIENCE, async || {
         for member in cluster.running() {
             if cluster.metric(member, name).await.is_ok_and(&fits) {

@@ -38,6 +38,7 @@ pub mod limits;
 pub mod locks;
 pub mod manual;
 pub mod members;
+pub mod members_file;
 pub mod metrics;
 pub mod mixed;
 mod model;

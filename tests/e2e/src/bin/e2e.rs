@@ -9,8 +9,8 @@ use ferrod_tests::released;
 use ferrod_tests::{
     amplification, backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage,
     dashboard, differential, directories, discovery, drill, failover, from_etcd, gateway, in_place,
-    interop, joining, judges, kubernetes, life_cycle, manual, members, mixed, neighbours,
-    operation, pods, proxies, same_log, script, tls, undo, upgrade, upkeep, users,
+    interop, joining, judges, kubernetes, life_cycle, manual, members, members_file, mixed,
+    neighbours, operation, pods, proxies, same_log, script, tls, undo, upgrade, upkeep, users,
 };
 
 /// Whole processes against real etcd and real clients.
@@ -79,6 +79,8 @@ enum Suite {
     Manual(manual::Options),
     /// A cluster grows and shrinks under load and loses nothing
     Members(members::Options),
+    /// With a members file, members join and replace themselves, and only a person gives up data
+    MembersFile(members_file::Options),
     /// A million leases end at once, and all members compact, defragment and send backups; writers
     /// do not notice
     Upkeep(upkeep::Options),
@@ -172,6 +174,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::ServerNames => tls::server_names(),
         Suite::Manual(options) => manual::run(&options),
         Suite::Members(options) => members::run(&options),
+        Suite::MembersFile(options) => members_file::run(&options),
         Suite::Directories(options) => directories::run(&options),
         Suite::RecordRelease(options) => released::record(&options),
         Suite::BesideV2(options) => directories::run_beside(&options),
