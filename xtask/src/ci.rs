@@ -102,6 +102,13 @@ pub(crate) fn run(root: &Path) -> Result<()> {
             e2e("failover", &["failover"]),
             e2e("members", &["members", "--members=3"]),
             e2e(
+                "members file",
+                &[
+                    "members-file",
+                    "--only=lost-disk,old-majority,stranger,refused-starts",
+                ],
+            ),
+            e2e(
                 "life cycle",
                 &["life-cycle", "--seeds=1", "--without=upgrade"],
             ),

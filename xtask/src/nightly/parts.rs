@@ -120,7 +120,7 @@ const MIXED: &[EndToEnd] = &[
 const MIXED_JUDGES: EndToEnd = ("judges of mixed versions", "judges");
 
 /// The parts whose one suite needs tools that the others do not.
-const WITH_TOOL: [(&str, &str, EndToEnd); 10] = [
+const WITH_TOOL: [(&str, &str, EndToEnd); 14] = [
     (
         "bucket-azurite",
         "azurite",
@@ -138,6 +138,19 @@ const WITH_TOOL: [(&str, &str, EndToEnd); 10] = [
         ),
     ),
     ("life-cycle", "released", ("life cycle", "life-cycle")),
+    (
+        "members-file",
+        "newest-release",
+        ("members file", "members-file"),
+    ),
+    (
+        "life-cycle-with-file",
+        "released",
+        (
+            "life cycle with a file",
+            "life-cycle --members-file --seeds=10",
+        ),
+    ),
     (
         "upgrade",
         "released newest-release",
@@ -176,6 +189,19 @@ const WITH_TOOL: [(&str, &str, EndToEnd); 10] = [
             "mishaps of the bucket",
             "mishaps --bucket --seeds=100 --jobs=8",
         ),
+    ),
+    (
+        "mishaps-6",
+        "newest-release prometheus",
+        (
+            "mishaps with a file",
+            "mishaps --members-file --seeds=120 --jobs=12",
+        ),
+    ),
+    (
+        "doctor",
+        "newest-release",
+        ("doctor beside the newest release", "dashboard --released"),
     ),
     ("v2", "etcd-3.4", ("beside etcd 3.4", "beside-v2 --seeds=8")),
 ];
