@@ -101,6 +101,8 @@ struct Site {
 /// What no process knows.
 #[derive(Default)]
 struct Truth {
+    /// The era and the standing of the last leader that was the only voter.
+    sole_voter: Option<(u64, ferrod_replica::internal::autopilot::Standing)>,
     /// Names the history that may serve. Each `init`, `recover` and restore begins a new one.
     era: u64,
     /// The id of its cluster.

@@ -117,6 +117,7 @@ impl Site {
     }
 
     fn check_start(&mut self, at: usize, survey: &Survey) -> Result<()> {
+        self.meet_older_copy(at, survey)?;
         let process = &mut self.machines[at].process;
         let fate = match process {
             Process::Starting(check, _) => check.decide(survey),
@@ -185,6 +186,7 @@ impl Site {
             .iter_mut()
             .for_each(|disk| disk.is_unconfirmed = false);
         if machine.leads() && !machine.is_unmanaged() {
+            self.copy_sole_voter(at);
             self.decide_step(at)?;
             self.propose_step(at)?;
         }

@@ -4,10 +4,10 @@
 use anyhow::{Result, ensure};
 use fastrand::Rng;
 use ferrod_node::Input;
-use ferrod_replica::internal::autopilot::{Fate, Listing, StartCheck};
+use ferrod_replica::internal::autopilot::{Fate, Listing, Standing, StartCheck, Survey};
 
 use super::disk::Disk;
-use super::machine::{Fault, Machine, Process, name, url};
+use super::machine::{Fault, Machine, Process, name, place, url};
 use super::network::Asking;
 use super::{MACHINES, Site, TICK};
 
@@ -177,6 +177,59 @@ impl Site {
         );
         self.machines[at].disk = own;
         self.crash(at);
+        Ok(())
+    }
+
+    /// Somebody takes a snapshot of the volume of a leader that needs no other member.
+    pub(super) fn copy_sole_voter(&mut self, at: usize) {
+        let machine = &self.machines[at];
+        let is_alone = |disk: &&Disk| {
+            disk.store.roster.voters().eq([disk.id])
+                && disk.unapplied().is_empty()
+                && !disk.has_marker
+        };
+        if let Some(disk) = machine.disk.as_ref().filter(is_alone) {
+            self.truth.sole_voter = machine.standing(at, None).map(|copy| (disk.era, copy));
+        }
+    }
+
+    /// A later voter and that snapshot, put back, hear only of each other for one round.
+    pub(super) fn meet_older_copy(&self, at: usize, survey: &Survey) -> Result<()> {
+        let (Some((era, mut copy)), Some(disk)) =
+            (self.truth.sole_voter.clone(), &self.machines[at].disk)
+        else {
+            return Ok(());
+        };
+        let is_later = copy
+            .data
+            .iter()
+            .all(|data| data.applied < disk.store.point.applied);
+        if era != disk.era
+            || disk.id == copy.id
+            || survey.own.is_acting
+            || !is_later
+            || !disk.store.roster.votes(disk.id)
+        {
+            return Ok(());
+        }
+        let fate = |own: &Standing, other: &Standing| {
+            let mut survey = Survey::new(survey.listing.clone(), own.clone());
+            survey
+                .answers
+                .insert(url(place(&other.name)), other.clone());
+            StartCheck::default().decide(&survey)
+        };
+        ensure!(
+            copy.name == survey.own.name || fate(&copy, &survey.own) != Fate::Run,
+            "an older copy serves alone"
+        );
+        copy.data
+            .iter_mut()
+            .for_each(|data| data.leader = Some(copy.id));
+        ensure!(
+            fate(&survey.own, &copy) != Fate::SetAside { leader: copy.id },
+            "an older copy displaces newer data"
+        );
         Ok(())
     }
 

@@ -54,6 +54,8 @@ pub enum AutopilotMutant {
     StartsBesideRival,
     /// A process starts with the data of another.
     CopyStarts,
+    /// A copy from when its member was the only voter starts beside those who know better.
+    OlderCopyStarts,
     /// A member that is held starts when its witness falls silent.
     SilenceEndsHold,
     /// An interrupted recovery goes on beside a leader.
@@ -86,7 +88,7 @@ pub enum AutopilotMutant {
 
 impl AutopilotMutant {
     /// All of them.
-    pub const ALL: [AutopilotMutant; 39] = [
+    pub const ALL: [AutopilotMutant; 40] = [
         AutopilotMutant::AnyNameAnswers,
         AutopilotMutant::PauseIgnored,
         AutopilotMutant::UnmanagedIgnored,
@@ -112,6 +114,7 @@ impl AutopilotMutant {
         AutopilotMutant::RemovedMemberStarts,
         AutopilotMutant::StartsBesideRival,
         AutopilotMutant::CopyStarts,
+        AutopilotMutant::OlderCopyStarts,
         AutopilotMutant::SilenceEndsHold,
         AutopilotMutant::LateSurvivorGoesOn,
         AutopilotMutant::TwoCommandsAtOnce,

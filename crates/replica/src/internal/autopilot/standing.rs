@@ -106,7 +106,9 @@ impl Standing {
     /// Whether these data are a copy from when their member was the only voter, as the other's data prove.
     /// Such a copy needs nobody to confirm it as the leader.
     pub(super) fn is_outdated_by(&self, other: &Standing) -> bool {
-        self.is_alone_unlike(other) && !self.is_rival_of(other)
+        self.is_alone_unlike(other)
+            && !self.is_rival_of(other)
+            && !AutopilotMutant::OlderCopyStarts.is_on()
     }
 
     /// Only a sole voter can commit a second one, so it cannot have missed that.
