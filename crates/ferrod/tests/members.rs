@@ -10,6 +10,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::{LazyLock, Mutex};
 use std::time::Duration;
 
 /// A cluster gets a minute to answer.
@@ -32,13 +33,16 @@ impl Drop for Member {
 /// Ports for clients and for the other members.
 type Ports = (u16, u16);
 
+/// A port is free whenever its member is down. So no two tests get the same, and they are below those that
+/// the system hands out. All are tried at first, because a child shares open sockets for a moment.
 fn free_ports<const MEMBERS: usize>() -> [Ports; MEMBERS] {
-    let listener = || TcpListener::bind("127.0.0.1:0").unwrap();
-    let listeners = [(); MEMBERS].map(|()| (listener(), listener()));
-    let port = |listener: &TcpListener| listener.local_addr().unwrap().port();
-    listeners
-        .each_ref()
-        .map(|(client, peer)| (port(client), port(peer)))
+    static FREE: LazyLock<Mutex<Vec<u16>>> = LazyLock::new(|| {
+        let first = 10_000 + (std::process::id() % 100) as u16 * 100;
+        let is_free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
+        Mutex::new((first..first + 100).filter(is_free).collect())
+    });
+    let port = || FREE.lock().unwrap().remove(0);
+    [(); MEMBERS].map(|()| (port(), port()))
 }
 
 fn start(dir: &Path, ports: &[Ports], number: usize) -> Member {
@@ -103,6 +107,13 @@ fn insist(port: u16, method: &str, path: &str, value: &str) -> String {
         }
     }
     panic!("{method} {path}: {last:?}");
+}
+
+fn eventually(holds: impl Fn() -> bool) {
+    assert!((0..ATTEMPTS).any(|_| {
+        std::thread::park_timeout(PAUSE);
+        holds()
+    }));
 }
 
 impl Member {
@@ -210,11 +221,7 @@ fn a_cluster_moves_to_a_machine_whose_file_names_no_old_member() {
     let new = start(dir, &ports, 1);
     insist(new.port, "GET", "/readyz", "");
     assert_eq!(new.insist("GET", "key", ""), "kept");
-    let is_set_aside = |_| {
-        std::thread::park_timeout(PAUSE);
-        dir.join("m0/member.removed-1/db").exists()
-    };
-    assert!((0..ATTEMPTS).any(is_set_aside));
+    eventually(|| dir.join("m0/member.removed-1/db").exists());
     insist(old.port, "GET", "/livez", "");
 }
 
@@ -248,6 +255,26 @@ fn an_older_copy_of_the_founder_gives_way_to_the_majority() {
     assert_eq!(others[0].insist("GET", "key", ""), "new");
     insist(founder.port, "GET", "/readyz?exclude=non_learner", "");
     assert!(dir.join("m0/member.removed-1").exists());
+}
+
+/// covers: M-13
+#[test]
+fn a_member_that_is_killed_at_its_removal_starts_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, ports) = (dir.path(), free_ports::<2>());
+    let members = [0, 1].map(|number| start(dir, &ports, number));
+    for member in &members {
+        member.insist("PUT", "key", "kept");
+    }
+    drop(members);
+    list(dir, &ports, 1, &[0]);
+    let [_staying, leaving] = [0, 1].map(|number| start(dir, &ports, number));
+    let is_set_aside = || dir.join("m1/member.removed-1").exists();
+    let knows_it = || matches!(ask(ports[1].1, "GET", "/members", ""), Some((200, list)) if !list.contains("m1"));
+    eventually(|| knows_it() || is_set_aside());
+    drop(leaving);
+    let _again = start(dir, &ports, 1);
+    eventually(is_set_aside);
 }
 
 #[test]

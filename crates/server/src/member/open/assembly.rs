@@ -28,6 +28,7 @@ use tokio::sync::{Notify, mpsc, watch};
 
 use super::{Opened, Stored, settings, users};
 use crate::error::Error;
+use crate::member::recovery::force_new_cluster::pending_removal;
 use crate::member::recovery::{OpenError, RecoveringStart, of_node};
 use crate::member::upkeep::Inboxes;
 use ferrod_engine::RequestIds;
@@ -85,6 +86,11 @@ pub(super) fn start(
     let since_epoch = shared.clock.wall().duration_since(UNIX_EPOCH);
     let millis = since_epoch.unwrap_or_default().as_millis() as u64;
     let committed_at_start = opened.recovered.hard_state().commit;
+    // A member applies its own removal only when it has heard that the others know of it.
+    let removal = pending_removal(&opened.recovered, shared.member, from.applied);
+    let replay_end = removal.map_or(committed_at_start, |index| {
+        committed_at_start.min(LogIndex(index.0 - 1))
+    });
     let held_calls = ferrod_backup::HeldCalls::new(opened.recovered.entries(), committed_at_start);
     let mut machine = shared.replica(config, store, completion_queues.clone());
     let applied_log = config
@@ -165,6 +171,7 @@ pub(super) fn start(
         completion_queues,
         summaries,
         applied_log,
+        replay_end,
         node,
         flush,
         hashing,

@@ -27,6 +27,8 @@ pub(in super::super) struct Opened {
     pub(in super::super) summaries: Arc<StartSummaries>,
     /// With a continuous backup.
     pub(in super::super) applied_log: Option<Arc<AppliedLog>>,
+    /// How far the log is applied without any other member.
+    pub(super) replay_end: LogIndex,
     pub(super) node: Node<Replica>,
     pub(super) flush: JoinHandle<()>,
     pub(super) hashing: JoinHandle<()>,
@@ -78,9 +80,9 @@ impl Opened {
         &self.peers.newcomer
     }
 
-    /// Whether entries that were committed before this start are still to be applied.
+    /// Whether entries that were committed before this start are still to be applied, and need no other member.
     pub(in super::super) fn is_replaying(&self) -> bool {
-        self.engine.node.status().applied < self.peers.committed_at_start
+        self.engine.node.status().applied < self.replay_end
     }
 
     /// The commit index when the member started.

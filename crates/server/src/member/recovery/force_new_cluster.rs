@@ -34,6 +34,19 @@ pub(super) fn check(config: &Config) -> Result<(), Error> {
     )))
 }
 
+/// The entry after `applied` that removes this member.
+pub(in crate::member) fn pending_removal(
+    log: &RecoveredLog,
+    local: MemberId,
+    applied: LogIndex,
+) -> Option<LogIndex> {
+    let mut unapplied = log.entries().iter().filter(|entry| entry.index > applied);
+    unapplied.find_map(|entry| {
+        let change = entry.change()?;
+        (change.kind == ConfChangeKind::Remove && change.member == local).then_some(entry.index)
+    })
+}
+
 /// Refuses a log that ends with the removal of its own member. Forcing would commit that, and no id
 /// can be added twice.
 ///
@@ -44,9 +57,7 @@ pub(in crate::member) fn check_log(
     local: MemberId,
     applied: LogIndex,
 ) -> Result<(), Error> {
-    let unapplied = log.entries().iter().filter(|entry| entry.index > applied);
-    let mut changes = unapplied.filter_map(|entry| entry.change());
-    if changes.any(|change| change.kind == ConfChangeKind::Remove && change.member == local) {
+    if pending_removal(log, local, applied).is_some() {
         return Err(Error::Start(format!(
             "the log of member {local} holds its own removal: stop it and name it in --lost, or save its data with \
              `ferroctl snapshot save --data-dir` and restore them"
