@@ -201,9 +201,10 @@ upgrade() {
 
   step 'upgrade, roll back, and upgrade with a file of values'
   refuses misspelt change
-  refuses 'a newer release' change --set misspelt=null
-  refuses 'scale afterwards' change --set image.tag="$TAG",misspelt=null,replicas=5
-  CHART=./old change --set misspelt=null
+  helm get values ferrod --output=yaml | grep -v misspelt >values.yaml
+  refuses 'a newer release' helm upgrade ferrod "$CHART" --values=values.yaml
+  helm upgrade ferrod ./old --values=values.yaml >/dev/null
+  refuses 'scale afterwards' change --set image.tag="$TAG",replicas=5
   block 'image.tag='
   serves 3
   helm get values ferrod --output=yaml >values.yaml
