@@ -6,7 +6,7 @@ mod deny;
 mod modules;
 mod sources;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
@@ -41,6 +41,7 @@ pub(crate) fn run(root: &Path, alone: Alone) -> Result<()> {
     let metadata = Metadata::read(root)?;
     let mut faults = arrows::faults(&metadata);
     faults.extend(ferroctl_faults(root)?);
+    faults.extend(built_twice(root)?);
     faults.extend(circle_faults(&metadata)?);
     for fault in &faults {
         eprintln!("deps: {fault}");
@@ -95,20 +96,52 @@ fn ferroctl_faults(root: &Path) -> Result<Vec<String>> {
     Ok(raft.chain(storage).collect())
 }
 
+/// A crate whose features differ between the programs is compiled again for the second one, and so
+/// is everything that depends on it.
+fn built_twice(root: &Path) -> Result<Vec<String>> {
+    let (server, client) = (features(root, "ferrod")?, features(root, "ferroctl")?);
+    let faults = server.iter().filter_map(|(package, enabled)| {
+        let odd: Vec<_> = enabled.symmetric_difference(client.get(package)?).collect();
+        (!odd.is_empty()).then(|| format!("only one of the programs enables {odd:?} of {package}"))
+    });
+    Ok(faults.collect())
+}
+
+/// The features of each package of a program. `cargo tree` does not always tell the build for a macro
+/// from that for the program, so both count as one.
+fn features(root: &Path, program: &str) -> Result<BTreeMap<String, BTreeSet<String>>> {
+    let mut features: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for line in tree(root, "{f}|{p}", &["--package", program])? {
+        let (names, package) = line
+            .split_once('|')
+            .context("read the output of cargo tree")?;
+        let names = names.split_terminator(',').map(str::to_owned);
+        features
+            .entry(package.to_owned())
+            .or_default()
+            .extend(names);
+    }
+    Ok(features)
+}
+
 /// The names of all packages that a build with these arguments compiles.
 fn all_dependencies(root: &Path, args: &[&str]) -> Result<BTreeSet<String>> {
-    let mut tree = shell::cargo(root);
-    tree.args([
-        "tree",
-        "--edges=normal,build",
-        "--prefix=none",
-        "--format={p}",
-    ]);
-    let tree = shell::output(tree.args(args))?;
-    let names = tree
-        .lines()
+    let lines = tree(root, "{p}", args)?;
+    let names = lines
+        .iter()
         .filter_map(|line| line.split_whitespace().next());
     Ok(names.map(str::to_owned).collect())
+}
+
+/// A line in this format of `cargo tree` for each package of a build.
+fn tree(root: &Path, format: &str, args: &[&str]) -> Result<BTreeSet<String>> {
+    let mut tree = shell::cargo(root);
+    tree.args(["tree", "--edges=normal,build", "--prefix=none"]);
+    let tree = shell::output(tree.args(["--format", format]).args(args))?;
+    let lines = tree
+        .lines()
+        .map(|line| line.trim_end_matches("(*)").trim_end());
+    Ok(lines.map(str::to_owned).collect())
 }
 
 /// Compiles a crate with default features, and with none.
