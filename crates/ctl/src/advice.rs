@@ -40,7 +40,8 @@ pub(crate) fn for_call(error: &CallError, endpoints: &str) -> Option<String> {
 fn for_refusal(error: ApiError) -> Option<&'static str> {
     match error {
         ApiError::NoSpace => Some(
-            "The storage quota is used up. Delete keys or compact the history, then clear the alarm with `alarm disarm`.",
+            "The storage quota is used up, or a disk is full; `ferroctl doctor` says which. Delete keys and compact the history, then \
+             clear any alarm with `alarm disarm`.",
         ),
         ApiError::NoLeader
         | ApiError::Timeout

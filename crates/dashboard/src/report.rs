@@ -82,6 +82,8 @@ pub struct AutopilotReport {
     pub blocked: Option<(String, String)>,
     /// Why the member keeps an earlier version of the file.
     pub file_error: Option<String>,
+    /// How many the file asks for.
+    pub voters: usize,
 }
 
 /// The quotas by prefix and of memory.

@@ -21,6 +21,7 @@ pub struct AutopilotMetrics {
 struct Shown {
     blocked: Option<(&'static str, String)>,
     file_error: Option<String>,
+    voters: usize,
 }
 
 impl AutopilotMetrics {
@@ -70,11 +71,18 @@ impl AutopilotMetrics {
         true
     }
 
-    /// Shows why the file is invalid, or that it is valid.
-    pub fn show_file_error(&self, error: Option<String>) {
+    /// Shows how many voters the last valid file asks for, and why a later one is invalid.
+    pub fn show_file(&self, voters: usize, error: Option<String>) {
         let series = self.blocked.with_label_values(&[INVALID_FILE]);
         series.set(error.is_some().into());
-        self.shown().file_error = error;
+        let mut shown = self.shown();
+        (shown.voters, shown.file_error) = (voters, error);
+    }
+
+    /// How many voters the file asks for.
+    #[must_use]
+    pub fn voters(&self) -> usize {
+        self.shown().voters
     }
 
     /// The label and the advice, if this member leads and is blocked.

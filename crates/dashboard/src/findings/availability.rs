@@ -44,8 +44,8 @@ fn without_reports(failures: &[Failure]) -> Finding {
     let reasons = reasons.join("; ");
     Id::NotExamined.problem(
         format!("No member answers, so nothing is known about the cluster ({reasons})."),
-        "Check that the members run, that `--endpoints` names their client URLs, and `--cacert`, `--cert` and `--key`. An etcd \
-         member that has restarted is silent until a majority runs.",
+        "Check that the members run, that `--endpoints` names their client URLs, and that `--cacert`, `--cert` and `--key` are \
+         right and have not expired. An etcd member that has restarted is silent until a majority runs.",
     )
 }
 
@@ -101,9 +101,19 @@ fn alarm(cluster: &Overview, alarm: &Alarm) -> Finding {
         .members
         .iter()
         .any(|it| it.program != Program::Ferrod);
+    let has_room = cluster.members.iter().all(|member| {
+        member.report.as_ref().is_some_and(|report| {
+            report.is_disk_full == Some(false)
+                && u64::try_from(report.quota_bytes)
+                    .is_ok_and(|quota| report.db_used_bytes < quota / 2)
+        })
+    });
     let remedy = match kind {
         "NOSPACE" if has_etcd => {
             "Delete keys, compact the history (docs/space.md), and run `ferroctl defrag --cluster`; or raise `--quota-backend-bytes`."
+        }
+        "NOSPACE" if has_room => {
+            "There is room again. Check that what filled the database has stopped."
         }
         "NOSPACE" => {
             "`ferroctl usage` shows what fills the database. Delete keys and compact the history (docs/space.md), or raise \
@@ -215,6 +225,9 @@ fn down(cluster: &Overview, member: &MemberEntry) -> Finding {
     };
     let check = match is_waiting {
         true => "Check that its volume is mounted, and see its log.",
+        false if member.is_unstarted() => {
+            "Unless it is just joining, start it, or check its log and the network."
+        }
         false => "Start it, or check its log and the network.",
     };
     // No change of the members succeeds without a quorum.

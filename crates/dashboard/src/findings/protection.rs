@@ -29,23 +29,33 @@ pub(super) fn judge(cluster: &Overview) -> Vec<Finding> {
 }
 
 fn certificate(name: &str, report: &Report, now: i64) -> Option<Finding> {
+    const RENEW: &str =
+        "Renew `--cert-file` and `--peer-cert-file`. The member loads them without a restart.";
+    let expires = report.certificate_expires;
+    let seconds = expires.abs_diff(now);
+    if expires != 0 && expires < now {
+        return Some(Id::Certificate.problem(
+            format!(
+                "A certificate of {name} expired {} ago, so new connections fail.",
+                span(seconds)
+            ),
+            format!(
+                "{RENEW} If it does not, its log names the cause. Restart no member until then."
+            ),
+        ));
+    }
     if report.is_certificate_outdated {
         return Some(Id::Certificate.warning(
             format!("{name} cannot load its new certificate files, and still uses the old ones."),
             "Its log names the cause. Repair the files before it restarts.",
         ));
     }
-    let seconds = report.certificate_expires.abs_diff(now);
-    let when = match report.certificate_expires {
-        0 => return None,
-        expires if expires < now => format!("expired {} ago", span(seconds)),
-        _ if seconds < EXPIRES_SOON_SECONDS => format!("expires in {}", span(seconds)),
-        _ => return None,
-    };
-    Some(Id::Certificate.warning(
-        format!("A certificate of {name} {when}."),
-        "Renew `--cert-file` and `--peer-cert-file`. The member loads them without a restart.",
-    ))
+    (expires != 0 && seconds < EXPIRES_SOON_SECONDS).then(|| {
+        Id::Certificate.warning(
+            format!("A certificate of {name} expires in {}.", span(seconds)),
+            RENEW,
+        )
+    })
 }
 
 fn set_aside(name: &str, report: &Report) -> Option<Finding> {

@@ -30,7 +30,7 @@ pub(super) fn judge(cluster: &Overview) -> Vec<Finding> {
         && cluster.list_error.is_none()
         && cluster.members.iter().all(MemberEntry::is_up)
     {
-        found.extend(even_voters(cluster));
+        found.extend(missing_voters(cluster).or_else(|| even_voters(cluster)));
         found.extend(held_level(cluster));
     }
     for (member, report) in cluster.reports() {
@@ -106,6 +106,25 @@ fn compare(
     Some(FlagDifference { text, is_certain })
 }
 
+/// Those that `cluster recover` has removed are no members, so no other rule misses them.
+fn missing_voters(cluster: &Overview) -> Option<Finding> {
+    let files = || {
+        cluster
+            .reports()
+            .filter_map(|(_, report)| report.autopilot.as_ref())
+    };
+    let (present, wanted) = (
+        cluster.members.len(),
+        files().map(|file| file.voters).min()?,
+    );
+    (present < wanted && files().all(|file| file.blocked.is_none())).then(|| {
+        Id::MemberDown.problem(
+            format!("The members file asks for {wanted} voters, but the cluster has only {}.", names(cluster.members.iter())),
+            "Start the other listed members, or list new machines in their place. They join automatically.",
+        )
+    })
+}
+
 fn even_voters(cluster: &Overview) -> Option<Finding> {
     let voters = cluster.voters().count();
     let advice = match cluster.has_members_file() {
@@ -141,13 +160,17 @@ fn held_level(cluster: &Overview) -> Option<Finding> {
                 .as_ref()
                 .is_some_and(|report| report.supported_level < supported)
     }));
+    let page = match cluster.members.iter().any(|it| it.program == Program::Etcd) {
+        true => "docs/moving-from-etcd.md",
+        false => "docs/upgrading.md",
+    };
     let advice = match older.is_empty() {
         true => {
             "When you no longer need a rollback, remove `--max-cluster-level` from all members."
                 .to_owned()
         }
         false => format!(
-            "It rises once you have upgraded {older} to the release of ferrod that the others run (docs/upgrading.md)."
+            "It rises once you have upgraded {older} to the release of ferrod that the others run ({page})."
         ),
     };
     Some(Id::HeldLevel.warning(

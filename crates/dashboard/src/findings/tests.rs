@@ -90,7 +90,8 @@ fn each_fault_in_a_report_is_one_finding() {
         (json!({"quota_bytes": -1}), "warning differing-flags", "--quota-backend-bytes"),
         (json!({"supported_level": 6}), "warning held-level", "upgraded m2, m3"),
         (json!({"certificate_expires": NOW + 3 * 86_400}), "warning certificate m1", "in 3 days"),
-        (json!({"certificate_expires": NOW - 7200}), "warning certificate m1", "2 hours ago"),
+        (json!({"certificate_expires": NOW - 7200}), "problem certificate m1", "2 hours ago"),
+        (json!({"autopilot": {"voters": 5}}), "problem member-down", "5 voters, but the cluster has only m1, m2, m3"),
         (json!({"is_certificate_outdated": true}), "warning certificate m1", "cannot load"),
         (json!({"set_aside": ["/d/member.removed-1"]}), "warning set-aside m1", "/d/member.removed-1"),
         (json!({"backup_interval_seconds": 60, "last_backup": NOW - 600}), "warning backup m1", "10 minutes old"),
@@ -157,6 +158,18 @@ fn the_worst_comes_first_and_the_advice_fits_the_quorum() {
         .iter_mut()
         .for_each(|member| member.client_urls.clear());
     check(&cluster, all, "This new cluster");
+}
+
+#[test]
+fn an_alarm_whose_cause_is_gone_only_needs_disarming() {
+    for (used, words) in [(700, "Delete keys"), (100, "room again")] {
+        let mut cluster = cluster(&json!({"db_used_bytes": used}));
+        cluster.alarms.push(Alarm {
+            member: "2".into(),
+            kind: "NOSPACE".into(),
+        });
+        check(&cluster, "problem alarm m2", words);
+    }
 }
 
 #[test]

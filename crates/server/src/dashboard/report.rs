@@ -158,6 +158,7 @@ fn autopilot(engine: &Engine) -> AutopilotReport {
             .blocked()
             .map(|(reason, advice)| (reason.to_owned(), advice)),
         file_error: state.file_error(),
+        voters: state.voters(),
     }
 }
 

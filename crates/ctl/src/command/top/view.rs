@@ -125,7 +125,12 @@ pub(super) fn draw_keys(area: Rect, buffer: &mut Buffer) {
 
 fn member(rates: &MemberRates) -> Row<'static> {
     if let Some(error) = &rates.error {
-        // The other columns are narrow, so the reason takes the place of the name.
+        // The other columns are narrow, so the reason takes the place of the name. The findings have it in full.
+        let error = if error.starts_with("rpc error") {
+            "does not answer"
+        } else {
+            error
+        };
         let text = format!("{}: {error}", rates.endpoint);
         return Row::new([Cell::from(text)]).style(Style::new().red());
     }

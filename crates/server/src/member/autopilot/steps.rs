@@ -82,7 +82,7 @@ impl Stepper<'_> {
         engine
             .metrics
             .autopilot
-            .show_file_error(self.agent.file.error());
+            .show_file(listing.voters, self.agent.file.error());
         let avoided = listing.avoided(&Roster::from(&engine.cluster.load().members));
         if avoided != self.avoided {
             engine.avoid_leaders(avoided.clone());
