@@ -9,7 +9,7 @@ use ferrod_env::process::end_by_signal;
 const SIGPIPE: i32 = 13;
 
 fn main() -> ExitCode {
-    ferrod_ctl::internal::set_commit(ferrod_commit::short_hash());
+    ferrod_ctl::internal::set_commit(option_env!("FERROD_COMMIT").unwrap_or("unknown"));
     let terminal = Terminal::new(io::stdin(), io::stdout(), io::stderr())
         .with_progress(io::stderr().is_terminal());
     let code = run(

@@ -24,7 +24,7 @@ fn a_reader_that_goes_away_ends_the_process_by_the_signal() {
 
 #[test]
 fn the_version_names_the_commit() {
-    let (version, commit) = (env!("CARGO_PKG_VERSION"), ferrod_commit::short_hash());
+    let (version, commit) = (env!("CARGO_PKG_VERSION"), env!("FERROD_COMMIT"));
     let end = format!("ferroctl version: {version}\nGit SHA: {commit}\n");
     for word in ["version", "--version"] {
         let done = Command::new(env!("CARGO_BIN_EXE_ferroctl"))

@@ -19,7 +19,7 @@ const JOIN: JoinByDiscovery = |service, member, urls| {
 };
 
 fn main() -> ExitCode {
-    ferrod_config::version::set_checkout(ferrod_commit::short_hash());
+    ferrod_config::version::set_checkout(option_env!("FERROD_COMMIT").unwrap_or("unknown"));
     if let Some(code) = ferrod_proxy::run(std::env::args_os()) {
         return code;
     }

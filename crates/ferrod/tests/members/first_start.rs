@@ -88,10 +88,7 @@ async fn a_member_shows_the_way_and_its_version() {
     };
     assert!(get("/", "text/html,*/*").contains("ocation: dashboard\r\n"));
     assert!(get("/", "*/*").ends_with("404 page not found\n"));
-    let build = format!(
-        "ferrod_build_info{{commit={:?}",
-        ferrod_commit::short_hash()
-    );
+    let build = format!("ferrod_build_info{{commit={:?}", env!("FERROD_COMMIT"));
     assert!(get("/metrics", "*/*").contains(&build));
 
     let peer_port = Config::new([format!("127.0.0.1:{}", ports[0].1)]);

@@ -1,0 +1,5 @@
+//! Tells the program its commit.
+
+fn main() {
+    ferrod_commit::embed();
+}
