@@ -99,8 +99,6 @@ data:
       ferrod-0: https://ferrod-0.ferrod-members.ferrod.svc:2380
       ferrod-1: https://ferrod-1.ferrod-members.ferrod.svc:2380
       ferrod-2: https://ferrod-2.ferrod-members.ferrod.svc:2380
-  # Only the next upgrade of the chart reads this.
-  compaction: "24h"
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -180,7 +178,6 @@ spec:
             - --backup-dir=/var/backups/ferrod
             - --backup-interval=24h
             - --backup-keep=7
-            - --auto-compaction-retention=24h
           env:
             - name: POD_NAME
               valueFrom:

@@ -119,7 +119,6 @@ pub(super) fn build(root: &Path, folder: &Path) -> Result<PathBuf> {
     }
     for (name, templates) in MANIFESTS {
         let mut render = helm(&["template", "ferrod", "chart", "--namespace=ferrod"]);
-        render.arg("--set=compaction=24h");
         for template in templates {
             render.arg(format!("--show-only=templates/{template}"));
         }

@@ -47,7 +47,7 @@ impl BackupSource {
                 return Ok(BackupSource::Newest(file));
             }
             return Err(Error::Failed(format!(
-                "{} is neither a backup nor a data directory of ferrod: {}",
+                "{} has no scheduled backups, and is neither a backup nor a data directory of ferrod: {}",
                 path.display(),
                 ferrod_datadir::not_ours(path)
             )));
