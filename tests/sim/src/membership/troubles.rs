@@ -200,16 +200,11 @@ impl Site {
         else {
             return Ok(());
         };
-        let is_later = copy
-            .data
-            .iter()
-            .all(|data| data.applied < disk.store.point.applied);
-        if era != disk.era
-            || disk.id == copy.id
-            || survey.own.is_acting
-            || !is_later
-            || !disk.store.roster.votes(disk.id)
-        {
+        // The disk may have moved on during the survey, so only what the standing tells counts.
+        let mut both = copy.data.iter().zip(&survey.own.data);
+        let is_later_voter =
+            both.any(|(old, own)| old.applied < own.applied && own.roster.votes(disk.id));
+        if era != disk.era || disk.id == copy.id || survey.own.is_acting || !is_later_voter {
             return Ok(());
         }
         let fate = |own: &Standing, other: &Standing| {
