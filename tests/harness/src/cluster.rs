@@ -276,6 +276,22 @@ impl Cluster {
         logged.await.with_context(tail)
     }
 
+    /// Waits until a member has applied the version of a new cluster, which may come after its first clients.
+    ///
+    /// # Errors
+    /// If that does not happen.
+    pub async fn wait_for_version(&self, member: usize) -> Result<()> {
+        let decided = poll(PATIENCE, async || {
+            let page = crate::pages::get(&self.setup(member).endpoint(), "/version")
+                .await
+                .ok()?;
+            let versions: serde_json::Value = serde_json::from_slice(&page.body).ok()?;
+            // etcd says 3.0 until all members have answered its leader.
+            (!matches!(versions["etcdcluster"].as_str()?, "not_decided" | "3.0.0")).then_some(())
+        });
+        decided.await.context("the cluster gets no version")
+    }
+
     /// Resets all connections between members that are behind proxies.
     pub fn reset_connections(&self) {
         self.members

@@ -11,6 +11,7 @@ pub(super) async fn of_etcd(programs: &Programs, folder: &Path) -> Result<()> {
     let mut cluster = programs.cluster(folder, 1)?;
     cluster.start_all().await?;
     cluster.put(1, "key", "value").await?;
+    cluster.wait_for_version(1).await?;
     cluster.stop(1).await?;
     cluster.kill_all()?;
     let (real, copy) = (cluster.setup(1).data_dir(), cluster.setup(0).data_dir());

@@ -214,6 +214,7 @@ async fn before_a_conversion(programs: &Programs, folder: &Path, wrong: usize) -
     for key in ["long", "longer"] {
         cluster.put(FERROD, key, vec![7; 1_000_000]).await?;
     }
+    cluster.wait_for_version(FERROD).await?;
     cluster.stop(FERROD).await?;
     cluster.configure(|member, setup| match member {
         FERROD => setup.program(programs.ferrod.clone()),

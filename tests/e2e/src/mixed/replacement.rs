@@ -169,13 +169,8 @@ pub(super) async fn versions(programs: &Programs, folder: &Path) -> Result<()> {
 async fn trial(programs: &Programs, folder: &Path, is_ended_by_etcd: bool) -> Result<()> {
     let mut cluster = Cluster::start(programs.etcd.clone(), folder, 1).await?;
     cluster.put(0, "before", "1").await?;
-    let before = poll(PATIENCE, async || {
-        version(&cluster)
-            .await
-            .ok()
-            .filter(|version| version.starts_with("3."))
-    });
-    let before = before.await.context("the cluster gets no version")?;
+    cluster.wait_for_version(0).await?;
+    let before = version(&cluster).await?;
     let held = programs.ferrod.clone().flag("--max-cluster-version=3.6");
     let new = join(&mut cluster, &held, 0).await?;
     ensure!(

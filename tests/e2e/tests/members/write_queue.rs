@@ -49,6 +49,8 @@ impl Scene {
     }
 
     async fn at(cluster: Cluster, member: usize) -> Result<Scene> {
+        // Otherwise that entry may be the one that meets a paused disk.
+        cluster.wait_for_version(member).await?;
         let client = cluster.client(member).await?;
         Ok(Scene {
             cluster,
