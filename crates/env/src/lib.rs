@@ -28,6 +28,9 @@
 
 #[cfg(feature = "background")]
 pub mod background;
+#[cfg(feature = "background")]
+#[doc(hidden)]
+pub mod beat;
 mod clock;
 mod compat;
 mod disk;

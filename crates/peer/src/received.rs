@@ -10,7 +10,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::time::{Sleep, sleep};
+use tokio::time::{Instant, Sleep, sleep};
 use tokio_rustls::rustls;
 
 /// Limit of the time in which no data can be sent, if none is configured.
@@ -40,10 +40,12 @@ impl ReceivedBytes {
         let mut message = pin!(message);
         let (mut before, mut silent) = (self.get(), Duration::ZERO);
         loop {
+            let began = Instant::now();
+            let until = ferrod_env::beat::next(period).min(began + (silence - silent));
             tokio::select! {
                 biased;
                 message = &mut message => return Some(message),
-                () = tokio::time::sleep(period) => {}
+                () = tokio::time::sleep_until(until) => {}
             }
             let now = self.get();
             if now != before {
@@ -52,7 +54,7 @@ impl ReceivedBytes {
                 on_progress();
                 continue;
             }
-            silent += period;
+            silent += period.min(until - began);
             if silent >= silence {
                 return None;
             }

@@ -215,7 +215,7 @@ async fn connect_all(context: Arc<PeerContext>) {
 /// Reports lost entries and proposals to the node, at most once per heartbeat for each peer. Raft
 /// then probes the peer instead of sending more entries.
 async fn report_losses(context: Arc<PeerContext>) {
-    let mut ticks = tokio::time::interval(context.timeouts.heartbeat);
+    let mut ticks = ferrod_env::beat::interval(context.timeouts.heartbeat);
     loop {
         ticks.tick().await;
         for peer in context.directory.all() {

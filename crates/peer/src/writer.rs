@@ -9,7 +9,7 @@ use ferrod_proto::peer::{Messages, OutgoingEnvelope, Ping};
 use futures_util::Stream;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
-use tokio::time::{Interval, MissedTickBehavior};
+use tokio::time::Interval;
 
 use super::context::{ENVELOPE_BYTES, PeerContext};
 use super::directory::Peer;
@@ -53,9 +53,8 @@ impl LinkWriter {
     ) -> LinkWriter {
         let sent = &context.metrics.network.peer_sent_bytes_total;
         let sent = sent.get(&peer.id.to_string());
-        let mut ticks = tokio::time::interval(context.timeouts.pings_apart(lane));
         // Missed pings are not made up for, because they would load a slow link.
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let ticks = ferrod_env::beat::interval(context.timeouts.pings_apart(lane));
         LinkWriter {
             context,
             peer,

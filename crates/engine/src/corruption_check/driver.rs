@@ -18,7 +18,6 @@ use ferrod_requests::RequestError;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::sync::oneshot;
-use tokio::time::MissedTickBehavior;
 
 use super::CorruptionChecker;
 
@@ -48,8 +47,7 @@ impl CorruptionChecker {
         let tick = period.map_or(TICK_MAX, |period| {
             (period / TICKS_PER_PERIOD).clamp(TICK_MIN, TICK_MAX)
         });
-        let mut ticks = tokio::time::interval(tick);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut ticks = ferrod_env::beat::interval(tick);
         let mut decision = Some(decision);
         let mut decide = |decided| {
             // Nobody waits for it any more if the member is stopping.

@@ -135,7 +135,7 @@ async fn keep_etcd_connections(engine: Arc<Engine>) {
 async fn disarm_removed_members(engine: Arc<Engine>) {
     let completions = Arc::new(CompletionQueue::default());
     loop {
-        tokio::time::sleep(ALARMS_INTERVAL).await;
+        ferrod_env::beat::wait(ALARMS_INTERVAL).await;
         engine.disarm_removed_members(&completions).await;
     }
 }
@@ -146,7 +146,7 @@ async fn note_revisions(engine: Arc<Engine>, services: Arc<CallServices>) {
 
 async fn end_waits(engine: Arc<Engine>) {
     let completions = Arc::new(CompletionQueue::default());
-    let mut tick = tokio::time::interval(WAIT_TICK);
+    let mut tick = ferrod_env::beat::interval(WAIT_TICK);
     loop {
         tick.tick().await;
         let expired = engine.pending_requests.expire(engine.clock.now());

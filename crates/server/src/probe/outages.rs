@@ -43,7 +43,7 @@ impl Outages {
     pub(crate) async fn follow(self: Arc<Self>) {
         loop {
             self.show();
-            tokio::time::sleep(INTERVAL).await;
+            ferrod_env::beat::wait(INTERVAL).await;
         }
     }
 

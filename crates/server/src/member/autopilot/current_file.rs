@@ -54,7 +54,7 @@ impl CurrentFile {
     pub(in crate::member) async fn follow(self: Arc<Self>) {
         let mut taken = None;
         loop {
-            tokio::time::sleep(READ_INTERVAL).await;
+            ferrod_env::beat::wait(READ_INTERVAL).await;
             let read = self.read().await;
             if taken.as_ref() == Some(&read) {
                 continue;

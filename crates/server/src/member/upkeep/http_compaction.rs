@@ -57,7 +57,7 @@ pub(super) async fn keep_names(history: Arc<HttpHistory>, member_dir: PathBuf) {
                 tracing::warn!(%error, "failed to note which keys are written through HTTP");
             }
         }
-        tokio::time::sleep(SAVE_INTERVAL).await;
+        ferrod_env::beat::wait(SAVE_INTERVAL).await;
     }
 }
 
@@ -84,7 +84,8 @@ pub(super) async fn run(engine: Arc<Engine>, history: Arc<HttpHistory>, has_rete
         warn_from: Duration::ZERO,
     });
     loop {
-        let _tick = tokio::time::timeout(TICK, history.wanted.notified()).await;
+        let _tick =
+            tokio::time::timeout_at(ferrod_env::beat::next(TICK), history.wanted.notified()).await;
         let needs = std::mem::take(&mut *history.needs.lock());
         if let Some(compactor) = &mut compactor {
             compactor.finish_deletes().await;

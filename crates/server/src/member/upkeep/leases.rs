@@ -25,7 +25,7 @@ const REVOKED_MAX: usize = 1000;
 pub(super) async fn expire(engine: Arc<Engine>) {
     // No runtime is woken for the results.
     let completions = Arc::new(CompletionQueue::default());
-    let mut tick = tokio::time::interval(INTERVAL);
+    let mut tick = ferrod_env::beat::interval(INTERVAL);
     loop {
         tick.tick().await;
         if engine.lessor.leading().is_none() {

@@ -21,7 +21,7 @@ pub(super) async fn follow_members(engine: Arc<Engine>) {
     // Limits change only with a restart, so a member is asked once for each connection.
     let mut known: BTreeMap<MemberId, (Duration, MemoryLimits)> = BTreeMap::new();
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        ferrod_env::beat::wait(INTERVAL).await;
         let cluster = engine.cluster.load();
         let voters = cluster
             .members
@@ -83,7 +83,7 @@ pub(super) async fn show_usage(engine: Arc<Engine>) {
             // It only fails when the member stops.
             let _stopped = tokio::task::spawn_blocking(move || show_prefixes(&engine)).await;
         }
-        tokio::time::sleep(INTERVAL).await;
+        ferrod_env::beat::wait(INTERVAL).await;
     }
 }
 

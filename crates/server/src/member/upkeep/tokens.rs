@@ -10,7 +10,7 @@ use ferrod_engine::Engine;
 const INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) async fn run(engine: Arc<Engine>) {
-    let mut tick = tokio::time::interval(INTERVAL);
+    let mut tick = ferrod_env::beat::interval(INTERVAL);
     // The same error is logged once.
     let mut last_error = String::new();
     loop {
