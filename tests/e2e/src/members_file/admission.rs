@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::programs::output;
 use ferrod_harness::users::{Admin, password_of};
-use ferrod_harness::{Cluster, Member, Program, Setup, binaries, free_port, run_test};
+use ferrod_harness::{Cluster, Member, Program, Setup, binaries, free_port, pages, run_test};
 
 use super::testbed::{
     THREE, check_set_aside, holds, on_three, refused, stays, under_load, wait_blocked, waits,
@@ -25,10 +25,19 @@ pub(super) fn stale_address() -> Result<()> {
         waits(misnamed.setup()).await?;
         misnamed.kill()?;
 
-        let foreign = outsider("m3", port, &cluster.members_file(1, [2]), folder).await?;
+        // With the dead voter's own URL, it would rightly refuse to be a second cluster.
+        let file = format!(
+            "voters: 1\nmembers:\n  m3: http://127.0.0.1:{}\n",
+            free_port()?
+        );
+        let foreign = outsider("m3", port, &file, folder).await?;
         stays(cluster, &before).await.context("another file")?;
         output(cluster.cluster_command(2, &["init"])?).await?;
         stays(cluster, &before).await.context("another cluster")?;
+        let health = pages::get(&foreign.setup().endpoint(), "/health")
+            .await?
+            .text();
+        ensure!(health.contains(r#""health":"true""#), "{health}");
         check_set_aside(&foreign.setup().data_dir(), 0)?;
         foreign.kill()?;
         cluster.restart(2).await
