@@ -84,7 +84,8 @@ impl OtherCluster {
         format!(
             "cluster {:x} has already been bootstrapped at {}, and {harm}. To join that cluster, {first}run `ferroctl member \
              remove` there if it lists this member, then `ferroctl member add`, and start with the --initial-cluster that it prints and \
-             --initial-cluster-state=existing. If that cluster is obsolete, stop its members and delete {}",
+             --initial-cluster-state=existing; with --members-file, start it empty with that cluster's file instead. If that cluster is \
+             obsolete, stop its members and delete {}",
             self.cluster,
             self.urls.join(","),
             FILE.path(dir).display()
