@@ -238,6 +238,17 @@ impl Deadlines {
         })
     }
 
+    /// Returns false if no expiry, checkpoint or stamp can be due.
+    #[doc(hidden)]
+    pub fn may_be_due(&self, now: Duration) -> bool {
+        let mut first_timers = self
+            .expiries
+            .first()
+            .into_iter()
+            .chain(self.checkpoints.first());
+        first_timers.any(|at| at <= now) || !self.unstamped.is_empty()
+    }
+
     /// Returns the leases to revoke now, at most `max`, in the order of their deadlines. Each is
     /// returned once, and again after [`ExpiryOptions::retry`] if it still exists.
     pub fn expired(&mut self, now: Duration, max: usize) -> Vec<LeaseId> {

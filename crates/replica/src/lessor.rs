@@ -350,6 +350,17 @@ impl Lessor {
         Some(all.into_iter().map(|(_, id)| id).collect())
     }
 
+    /// Whether this member leads, and may have leases to load, revoke or record.
+    #[doc(hidden)]
+    pub fn may_have_work(&self, now: Duration) -> bool {
+        match &*self.phase.lock() {
+            LeaderPhase::Leading {
+                deadlines, load, ..
+            } => matches!(load, Load::From(_)) || deadlines.may_be_due(now),
+            LeaderPhase::Following | LeaderPhase::Elected(_) => false,
+        }
+    }
+
     /// Expired leases, with the term in which this member may revoke them. Loads the next leases
     /// first, if necessary.
     pub fn expired(&self, now: Duration, max: usize) -> Option<(Term, Vec<LeaseId>)> {

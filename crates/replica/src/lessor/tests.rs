@@ -32,6 +32,7 @@ fn lead(lessor: &Lessor, term: u64, now: u64) {
     });
     lessor.term_began(Term(term), at(now));
     // Loads the existing leases.
+    assert!(lessor.may_have_work(at(now)));
     assert_eq!(lessor.expired(at(now), 9), Some((Term(term), vec![])));
 }
 
@@ -45,7 +46,9 @@ fn record(lessor: &Lessor, leases: &SharedLeases, now: u64) -> Vec<(u64, i64)> {
             leases.checkpoint(due.id, Some(due.remaining)).unwrap();
         }
     };
+    let had_work = lessor.may_have_work(at(now));
     lessor.record(at(now), 10, offer);
+    assert!(had_work || recorded.is_empty());
     recorded
 }
 
@@ -57,6 +60,14 @@ fn granted(ttl: i64) -> (SharedLeases, Lessor) {
     leases.write().grant(LEASE, ttl).unwrap();
     first.on_applied(&Effect::Granted(LEASE, ttl), at(0));
     (leases, first)
+}
+
+#[test]
+fn a_leader_has_no_work_before_the_first_expiry_or_checkpoint() {
+    for (ttl, due) in [(10, 10), (1000, 300)] {
+        let (_, leader) = granted(ttl);
+        assert!(!leader.may_have_work(at(due - 1)) && leader.may_have_work(at(due)));
+    }
 }
 
 /// covers: P-L-03, R-041

@@ -28,7 +28,7 @@ pub(super) async fn expire(engine: Arc<Engine>) {
     let mut tick = ferrod_env::beat::interval(INTERVAL);
     loop {
         tick.tick().await;
-        if engine.lessor.leading().is_none() {
+        if !engine.lessor.may_have_work(engine.clock.now()) {
             continue;
         }
         // Another member may lead by now, and this one must not revoke leases then.
