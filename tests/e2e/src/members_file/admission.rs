@@ -26,10 +26,7 @@ pub(super) fn stale_address() -> Result<()> {
         misnamed.kill()?;
 
         // With the dead voter's own URL, it would rightly refuse to be a second cluster.
-        let file = format!(
-            "voters: 1\nmembers:\n  m3: http://127.0.0.1:{}\n",
-            free_port()?
-        );
+        let file = format!("voters: 1\nmembers:\n  m3: http://localhost:{port}\n");
         let foreign = outsider("m3", port, &file, folder).await?;
         stays(cluster, &before).await.context("another file")?;
         output(cluster.cluster_command(2, &["init"])?).await?;
