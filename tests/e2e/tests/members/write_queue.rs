@@ -45,12 +45,12 @@ impl Scene {
         let mut cluster = Cluster::new(program, folder, 1)?;
         cluster.configure(|_, setup| setup.with_failpoints());
         cluster.start_all().await?;
+        // Otherwise that entry may be the one that meets a paused disk.
+        cluster.wait_for_version(0).await?;
         Scene::at(cluster, 0).await
     }
 
     async fn at(cluster: Cluster, member: usize) -> Result<Scene> {
-        // Otherwise that entry may be the one that meets a paused disk.
-        cluster.wait_for_version(member).await?;
         let client = cluster.client(member).await?;
         Ok(Scene {
             cluster,
