@@ -1,6 +1,7 @@
 //! Backups of ferrod: etcd's own tools accept them, and etcd and ferrod restored from them serve
 //! the same data.
 
+mod follower;
 mod full_disk;
 mod history;
 mod interrupted;
@@ -21,6 +22,7 @@ use serde::Deserialize;
 
 use history::History;
 
+pub use follower::of_a_follower_are_current;
 pub use schedule::{failures_do_not_stop_the_member, written_by_the_leader};
 pub use slow_client::delays_no_other_client;
 

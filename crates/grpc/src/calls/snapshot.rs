@@ -38,6 +38,8 @@ const FRAME_MESSAGES: usize = 32;
 const FRAMES_AHEAD: usize = 3;
 /// The stream ends if the client reads nothing for this time.
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
+/// How long a backup waits for the leader's latest writes. ferroctl expects a response within 5 s.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Answers with the messages of a backup, the last of which is its checksum.
 pub(super) async fn snapshot(
@@ -47,6 +49,12 @@ pub(super) async fn snapshot(
     let engine = call.worker.engine.clone();
     let services = &call.worker.services;
     services.held_calls.check_backup(&engine.node.status())?;
+    // A backup is needed most when the cluster is unwell, so an older one is better than none.
+    if !catch_up(&engine).await {
+        tracing::warn!(
+            "could not catch up with a leader; the database snapshot may lack the latest writes"
+        );
+    }
     let permit = services.backup_permits.clone().acquire_owned().await;
     let permit = permit.map_err(|_| of(ApiError::Stopped))?;
     // A backup contains what is in the database.
@@ -74,6 +82,15 @@ pub(super) async fn snapshot(
         sends_backup,
     };
     Ok(reply::stream(frames, call.worker.stopped()))
+}
+
+/// Waits until all acknowledged writes are applied here. Returns whether they are.
+async fn catch_up(engine: &Engine) -> bool {
+    if engine.node.status().soft.leader.known().is_none() {
+        return false;
+    }
+    let barrier = engine.barrier_across_leaders(None);
+    tokio::time::timeout(CATCH_UP_TIMEOUT, barrier).await == Ok(Ok(()))
 }
 
 /// The next frame of a stream, or `None` at its end.

@@ -34,6 +34,12 @@ fn a_member_killed_thousands_of_times_loses_nothing() {
     }
 }
 
+/// covers: P-B-01
+#[test]
+fn the_backup_of_a_follower_has_all_acknowledged_writes() {
+    backups::of_a_follower_are_current(FERROD.as_ref(), FERROCTL.as_ref()).unwrap();
+}
+
 /// covers: P-B-02
 #[test]
 fn the_leader_writes_backups() {
