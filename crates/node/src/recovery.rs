@@ -1,7 +1,7 @@
 //! How a member that has lost its log may start again. The answers of the other members decide
 //! that.
 //!
-//! `docs/recovery.md` explains why all undamaged voters must answer, and in this order.
+//! `docs/internals/recovery.md` explains why all undamaged voters must answer, and in this order.
 
 use std::collections::BTreeSet;
 

@@ -3,7 +3,7 @@
 //!
 //! It has forgotten votes and acknowledgements, which raft never allows.
 //! [`RecoveryPlan`](crate::RecoveryPlan) says in which term it begins again and up to which index
-//! it must apply the log. `docs/recovery.md` proves that no committed entry is lost and that no
+//! it must apply the log. `docs/internals/recovery.md` proves that no committed entry is lost and that no
 //! term gets two leaders.
 
 use ferrod_env::{Mutant, mutated};

@@ -6,7 +6,7 @@
 //! it renames the damaged log and database (`quarantine.rs`), begins an empty log under the same
 //! identity, and starts. It neither votes nor answers clients until it has caught up. Each step is
 //! recorded in the marker before the next one, so a later start continues after a crash.
-//! `docs/recovery.md` explains why this is safe.
+//! `docs/internals/recovery.md` explains why this is safe.
 //!
 //! With fewer than three voters, the others could not tell what was lost. Such a member refuses to
 //! start, and changes nothing.

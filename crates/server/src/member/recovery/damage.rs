@@ -117,7 +117,7 @@ fn log_is_damaged(error: &ferrod_node::Error) -> bool {
             | L::AppliedTerm { .. },
         ) => true,
         // Only a running member reports the first two. After a contradiction the log is not
-        // damaged, and the member must not recover, as `docs/recovery.md` explains. A member that
+        // damaged, and the member must not recover, as `docs/internals/recovery.md` explains. A member that
         // has forgotten entries has written its marker before.
         E::Contradiction(_)
         | E::LostEntries(_)
