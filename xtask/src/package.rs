@@ -41,11 +41,15 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub(crate) fn run(root: &Path, kinds: &[Kind], ready: Option<&Path>) -> Result<()> {
     let folder = shell::target(root).join("packages");
     std::fs::create_dir_all(&folder)?;
-    let programs = || Programs::prepare(root, &folder, ready);
+    // Each preparation trains and builds the server anew.
+    let needs_programs = kinds.iter().any(|kind| *kind != Kind::Chart);
+    let prepared = needs_programs.then(|| Programs::prepare(root, &folder, ready));
+    let prepared = prepared.transpose()?;
+    let programs = || prepared.as_ref().expect("only the chart needs none");
     for kind in kinds {
         let package = match kind {
-            Kind::Image => image::build(root, &programs()?, &folder)?,
-            Kind::Deb => deb::build(root, &programs()?, &folder)?,
+            Kind::Image => image::build(root, programs(), &folder)?,
+            Kind::Deb => deb::build(root, programs(), &folder)?,
             Kind::Chart => chart::build(root, &folder)?,
         };
         let kilobytes = package.metadata()?.len().div_ceil(1000);
