@@ -28,7 +28,41 @@ const START_LIMIT: Duration = Duration::from_secs(120);
 /// How long a process may take to end. This is much longer than necessary.
 const END_LIMIT: Duration = Duration::from_secs(60);
 
-impl Setup {}
+impl Setup {
+    /// Starts the member and waits until it serves.
+    ///
+    /// # Errors
+    /// When it ends or stays silent instead; the message carries the end of its log.
+    pub fn start(&self) -> Result<Member> {
+        self.spawn()?.wait()
+    }
+
+    /// Starts the member without waiting: one of several serves only when others run, too.
+    ///
+    /// # Errors
+    /// When the process cannot be started.
+    pub fn spawn(&self) -> Result<Member> {
+        let mut child = self
+            .command()
+            .stdout(Stdio::null())
+            .stderr(Stdio::piped())
+            .spawn()
+            .with_context(|| format!("start {}", self.program.binary.display()))?;
+        let stderr = child.stderr.take().context("stderr is piped")?;
+        let log = std::fs::OpenOptions::new()
+            .create(true)
+            .append(true)
+            .open(self.log_path())?;
+        let (ready, copying) = follow(stderr, log);
+        let setup = self.clone();
+        Ok(Member {
+            setup,
+            child,
+            ready: Some(ready),
+            copying,
+        })
+    }
+}
 
 /// The process of a member, which may not serve yet; dropping it kills the process.
 #[derive(Debug)]

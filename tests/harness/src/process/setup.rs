@@ -288,40 +288,6 @@ impl Setup {
         flags
     }
 
-    /// Starts the member and waits until it serves.
-    ///
-    /// # Errors
-    /// When it ends or stays silent instead; the message carries the end of its log.
-    pub fn start(&self) -> Result<Member> {
-        self.spawn()?.wait()
-    }
-
-    /// Starts the member without waiting: one of several serves only when others run, too.
-    ///
-    /// # Errors
-    /// When the process cannot be started.
-    pub fn spawn(&self) -> Result<Member> {
-        let mut child = self
-            .command()
-            .stdout(Stdio::null())
-            .stderr(Stdio::piped())
-            .spawn()
-            .with_context(|| format!("start {}", self.program.binary.display()))?;
-        let stderr = child.stderr.take().context("stderr is piped")?;
-        let log = std::fs::OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(self.log_path())?;
-        let (ready, copying) = follow(stderr, log);
-        let setup = self.clone();
-        Ok(Member {
-            setup,
-            child,
-            ready: Some(ready),
-            copying,
-        })
-    }
-
     /// Everything that the member has printed so far.
     pub fn log(&self) -> String {
         std::fs::read_to_string(self.log_path()).unwrap_or_default()
