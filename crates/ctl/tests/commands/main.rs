@@ -8,8 +8,7 @@
 //! `ENDPOINT` stands for the server's address, and `MUTE` for one that accepts connections and
 //! never responds. `UPDATE_EXPECT=1` rewrites the files.
 //!
-//! The real etcdctl and etcdutl do the same: [`etcds_own_programs_agree`] runs them if
-//! `REAL_ETCD_DIR` names their directory. A `!` gives the reason why a case is different there.
+//! A `!` notes a difference from the real etcdctl, with which `cargo xtask e2e ferroctl` compares.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -18,7 +17,6 @@ mod server;
 use std::ffi::OsString;
 use std::io::{self, Cursor, Read, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -36,7 +34,6 @@ struct Case {
     input: Vec<u8>,
     /// The rest of the case in the file.
     expected: String,
-    is_ours_alone: bool,
 }
 
 /// The result of a command.
@@ -62,7 +59,7 @@ impl Case {
                 let (name, value) = variable.trim().split_once('=').unwrap();
                 self.variables.push((name.into(), value.into()));
             }
-            ("!", _) => self.is_ours_alone = true,
+            ("!", _) => {}
             _ => self
                 .input
                 .extend_from_slice(format!("{}\n", line[1..].trim()).as_bytes()),
@@ -80,36 +77,6 @@ impl Case {
             output,
             errors,
             code,
-        };
-        self.format(&outcome, server, mute)
-    }
-
-    /// Does the same with etcd's own program in this directory.
-    fn run_etcds(&self, programs: &Path, server: &Server, mute: &str) -> String {
-        let words = self.filled(server, mute);
-        let mut child = Command::new(programs.join(&words[0]))
-            .args(&words[1..])
-            .env_clear()
-            .env("PATH", std::env::var_os("PATH").unwrap_or_default())
-            .envs(self.variables.clone())
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        // A command that reads nothing may have ended.
-        let _ = child.stdin.take().unwrap().write_all(&self.input);
-        let done = child.wait_with_output().unwrap();
-        let errors = String::from_utf8_lossy(&done.stderr);
-        let is_retry = |line: &str| line.contains("retrying of unary invoker failed");
-        let errors = errors.lines().filter(|line| !is_retry(line));
-        let outcome = Outcome {
-            output: done.stdout,
-            errors: errors
-                .map(|line| format!("{line}\n"))
-                .collect::<String>()
-                .into(),
-            code: done.status.code().unwrap().try_into().unwrap(),
         };
         self.format(&outcome, server, mute)
     }
@@ -381,31 +348,4 @@ fn the_command_of_a_watcher_does_not_stop_the_others() {
     let words = ["etcdctl", "--endpoints", &server.endpoint(), "watch", "-i"].map(OsString::from);
     assert_eq!(run(words, Environment::default(), terminal), 3);
     assert!(have_printed.load(Ordering::Relaxed));
-}
-
-#[test]
-fn etcds_own_programs_agree() {
-    let Some(programs) = std::env::var_os("REAL_ETCD_DIR").map(PathBuf::from) else {
-        return;
-    };
-    let mut differences = 0;
-    for path in files().unwrap() {
-        let (server, _silent, mute) = start();
-        for part in parse(&std::fs::read_to_string(&path).unwrap()) {
-            let Part::Case(case) = part else { continue };
-            if case.is_ours_alone || case.words[0] == "ferroctl" {
-                // Keeps the state of the server the same.
-                case.run(&server, &mute);
-                continue;
-            }
-            let expected = format!("{}\n{}", case.script.join("\n"), case.expected);
-            let found = case.run_etcds(&programs, &server, &mute);
-            if expected.trim_end() != found.trim_end() {
-                differences += 1;
-                let name = path.file_name().unwrap().display();
-                eprintln!("{name}: expected {expected}\nfound {found}\n");
-            }
-        }
-    }
-    assert_eq!(differences, 0, "cases differ");
 }
