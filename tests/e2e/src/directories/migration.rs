@@ -125,11 +125,14 @@ fn compare(wanted: &Tree, got: &Tree) -> Result<()> {
         "{got:?} instead of {wanted:?}"
     );
     for (key, (value, own_ttl)) in wanted {
-        // A node ends with the first of its directories, and ferrod shows that.
+        // A key has one lease: its own, or else that of the nearest directory with a TTL.
         let above = key.match_indices('/').map(|(slash, _)| &key[..slash]);
-        let ttls = above.chain([&**key]).filter_map(|key| wanted.get(key)?.1);
+        let ttl = above
+            .chain([&**key])
+            .rev()
+            .find_map(|key| wanted.get(key)?.1);
         let (got_value, got_ttl) = &got[key];
-        let is_same_ttl = match (ttls.min(), got_ttl) {
+        let is_same_ttl = match (ttl, got_ttl) {
             (Some(ttl), Some(got)) => (ttl - 300..=ttl + 3).contains(got),
             // A directory without a marker has no lease.
             (_, None) if value.is_null() => own_ttl.is_none(),
