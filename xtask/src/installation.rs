@@ -45,16 +45,16 @@ panic = "abort"
 pub(crate) fn run(root: &Path, way: Way) -> Result<()> {
     let url = format!("file://{}", root.display());
     let folder = tempfile::tempdir()?;
-    // Only this folder is kept for the next run.
-    let target = shell::target(root);
     let mut cargo = shell::cargo(folder.path());
     match way {
         Way::Programs => {
+            // In a folder that was kept, cargo would reuse our crates from an earlier commit.
+            let target = tempfile::tempdir_in(shell::target(root))?;
             cargo.args(["install", "--locked", "--git", &url, "ferrod", "ferroctl"]);
             shell::run(
                 cargo
                     .env("CARGO_INSTALL_ROOT", folder.path())
-                    .env("CARGO_TARGET_DIR", target.join("installed")),
+                    .env("CARGO_TARGET_DIR", target.path()),
             )?;
             first_put::serve(&folder.path().join("bin"), None)
         }
@@ -67,7 +67,7 @@ pub(crate) fn run(root: &Path, way: Way) -> Result<()> {
             let example = root.join("crates/grpc/examples/tickets.rs");
             std::fs::copy(example, folder.path().join("src/main.rs"))?;
             // Without an argument, it calls its own service.
-            let target = target.join("outside");
+            let target = shell::target(root).join("outside");
             shell::run(cargo.arg("run").env("CARGO_TARGET_DIR", &target))?;
             install::ensure(root, Tool::Etcd)?;
             let etcdctl = install::folder(root, Tool::Etcd).join("etcdctl");
