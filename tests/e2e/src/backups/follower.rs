@@ -23,18 +23,18 @@ pub fn of_a_follower_are_current(ferrod: &Path, ferroctl: &Path) -> Result<()> {
         cluster.wait_for_version(follower).await?;
 
         let slow = Faults {
-            delay: 400..401,
+            delay: 250..251,
             ..Faults::default()
         };
-        for (faults, missing) in [(slow, 0), (Faults::blocked(), 1)] {
-            links.set_towards(follower, &faults);
-            let written = cluster.put(leader, "key", "value").await?;
-            let saved = saved_revision(ferroctl, cluster.setup(follower))?;
-            ensure!(
-                saved == written - missing,
-                "the backup has revision {saved} of {written}"
-            );
-        }
+        links.set_towards(follower, &slow);
+        let written = cluster.put(leader, "key", "value").await?;
+        let saved = saved_revision(ferroctl, cluster.setup(follower))?;
+        ensure!(saved == written, "saved revision {saved} of {written}");
+
+        // All links, because the leader can also use the connections that the follower has opened.
+        links.set_all(&Faults::blocked());
+        let saved = saved_revision(ferroctl, cluster.setup(follower))?;
+        ensure!(saved == written, "cut off, it saved {saved} of {written}");
         cluster
             .wait_for_log(follower, "may lack the latest writes")
             .await
