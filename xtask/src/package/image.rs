@@ -23,7 +23,7 @@ use crate::{first_put, shell};
 const BIN: &str = "usr/local/bin";
 
 /// The largest image that is accepted, uncompressed.
-const BYTES_MAX: usize = 50_000_000;
+const BYTES_MAX: usize = 60_000_000;
 
 /// Builds the image, and starts the server in a folder that has nothing but the image's files.
 pub(super) fn build(root: &Path, programs: &Programs, folder: &Path) -> Result<PathBuf> {
