@@ -1,6 +1,6 @@
 //! `bench backup`: what the continuous backup loses, what it costs, and how fast it is replayed.
 //!
-//! Each row has a file of its own. `docs/benchmarks.md` describes the method.
+//! Each row has a file of its own. `docs/internals/benchmarks.md` describes the method.
 
 mod bucket;
 mod fresh_puts;
@@ -19,8 +19,10 @@ use clap::ValueEnum;
 use ferrod_harness::{Program, binaries};
 use tokio::task::LocalSet;
 
+use crate::comparison::binary;
+use crate::figure::{Figure, Label};
 use crate::measure::{Demand, Measure};
-use crate::report::{show, text};
+use crate::report::text;
 use crate::target::{QUOTA, Size, Target};
 use bucket::{BackupBucket, BucketService};
 
@@ -32,7 +34,7 @@ const EXTRA_MEMORY: Demand = Demand::Below {
 
 /// Options of the benchmark of the continuous backup.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Options {
+pub(crate) struct Options {
     /// The server to measure; ferrod if not given
     #[arg(long)]
     subject: Option<PathBuf>,
@@ -84,11 +86,11 @@ enum BackupRow {
     Loss,
     /// Rate and latency of puts, with the backup against without
     Writes,
-    /// Replay of the log, against the rate at which the peer takes the same puts
+    /// Replay of the log
     Replay,
     /// Memory of a member, with the backup against without
     Memory,
-    /// Full backup and restore of a large store on `distant-s3`, without and with faults
+    /// Full backup and restore on `distant-s3`, without and with faults
     Transfer,
     /// Requests of a standby whose cluster is idle
     Standby,
@@ -125,15 +127,19 @@ impl Compared {
         self
     }
 
-    fn print(&self, work: &str) {
-        let Measure { name, unit, value } = self.ours;
-        let ratio = self.theirs.map(|theirs| value / theirs);
-        let verdict = self.demand.and_then(|d| d.judge(Some(value), ratio));
-        let [ours, theirs, ratio] = [Some(value), self.theirs, ratio].map(show);
-        let (demand, verdict) = (text(self.demand), text(verdict));
+    /// Prints the line, and returns its figure.
+    fn report(&self, label: &Label) -> Figure {
+        let figure = label.figure(&self.ours, Some(self.ours.value), self.theirs);
+        let verdict = self
+            .demand
+            .and_then(|d| d.judge(figure.ours, figure.ratio()));
+        let (demand, verdict, cells) = (text(self.demand), text(verdict), figure.cells());
+        let Measure { name, unit, .. } = self.ours;
         println!(
-            "| {work} | {name}, {unit} | {ours} | {theirs} | {ratio} | {demand} | {verdict} |"
+            "| {} | {name}, {unit} | {cells} | {demand} | {verdict} |",
+            label.row
         );
+        figure
     }
 }
 
@@ -177,8 +183,8 @@ impl BackupBench<'_> {
 ///
 /// # Errors
 /// When a server does not start, or a measurement fails on it.
-pub fn run(options: &Options) -> Result<()> {
-    let subject = crate::binary(options.subject.as_deref(), binaries::ferrod)?;
+pub(crate) fn run(options: &Options) -> Result<Vec<Figure>> {
+    let subject = binary(options.subject.as_deref(), binaries::ferrod)?;
     let dir = options.dir.clone();
     let dir = dir.unwrap_or_else(|| binaries::target_dir().join("bench"));
     let bench = BackupBench {
@@ -189,19 +195,19 @@ pub fn run(options: &Options) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let mut failed = Vec::new();
+    let (mut figures, mut failed) = (Vec::new(), Vec::new());
     println!("| Work | Measure | With the backup | Compared with | Ratio | Must (aim) | Verdict |");
     println!("|---|---|---:|---:|---:|---|---|");
     for row in &options.only {
-        let work = row.to_possible_value().expect("no row is hidden");
+        let label = Label::of(row);
         let mut lines = Vec::new();
         if let Err(error) = LocalSet::new().block_on(&runtime, bench.measure(*row, &mut lines)) {
-            failed.push(format!("{}: {error:#}", work.get_name()));
+            failed.push(format!("{}: {error:#}", label.row));
         }
-        lines.iter().for_each(|line| line.print(work.get_name()));
+        figures.extend(lines.iter().map(|line| line.report(&label)));
     }
     ensure!(failed.is_empty(), "{}", failed.join("\n"));
-    Ok(())
+    Ok(figures)
 }
 
 /// The smallest of the values that at least this share of them does not exceed.

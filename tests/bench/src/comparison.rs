@@ -1,12 +1,13 @@
 //! The two programs that are compared, and their repeated runs.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
 use ferrod_harness::binaries;
 use tokio::task::LocalSet;
 
+use crate::figure::{Figure, Label};
 use crate::measure::{Measure, summarise};
 
 /// Options that all comparisons have.
@@ -42,17 +43,18 @@ pub(crate) struct Side {
 #[derive(Debug)]
 pub(crate) struct Table {
     sides: [Option<Side>; 2],
+    figures: Vec<Figure>,
     failures: Vec<String>,
 }
 
 impl Comparison {
     /// The subject and the peer.
     pub(crate) fn sides(&self) -> Result<[Option<Side>; 2]> {
-        let subject = crate::binary(self.subject.as_deref(), || match self.packaged {
+        let subject = binary(self.subject.as_deref(), || match self.packaged {
             true => packaged(),
             false => binaries::ferrod(),
         })?;
-        let peer = crate::binary(self.peer.as_deref(), || match self.packaged {
+        let peer = binary(self.peer.as_deref(), || match self.packaged {
             true => binaries::ferrod(),
             false => binaries::etcd("etcd"),
         })?;
@@ -98,6 +100,7 @@ impl Table {
         println!("| Work | Measure | Subject | Peer | Ratio |\n|---|---|---:|---:|---:|");
         Ok(Self {
             sides,
+            figures: Vec::new(),
             failures: Vec::new(),
         })
     }
@@ -110,8 +113,8 @@ impl Table {
         runs: u32,
         measure: impl AsyncFn(&Side) -> Result<Vec<Measure>>,
     ) {
-        let row = row.to_possible_value().expect("no row is hidden");
-        let work = row.get_name();
+        let label = Label::of(row);
+        let work = &label.row;
         let mut results = self
             .sides
             .each_ref()
@@ -134,12 +137,20 @@ impl Table {
         }
         let [ours, theirs] =
             results.map(|side| side.map_or_else(Vec::new, |(_, runs)| summarise(&runs)));
-        print_rows(work, &ours, &theirs);
+        for figure in label.figures(&ours, &theirs) {
+            println!(
+                "| {work} | {}, {} | {} |",
+                figure.measure,
+                figure.unit,
+                figure.cells()
+            );
+            self.figures.push(figure);
+        }
     }
 
-    pub(crate) fn finish(self) -> Result<()> {
+    pub(crate) fn finish(self) -> Result<Vec<Figure>> {
         ensure!(self.failures.is_empty(), "{}", self.failures.join("\n"));
-        Ok(())
+        Ok(self.figures)
     }
 }
 
@@ -158,19 +169,14 @@ fn packaged() -> Result<PathBuf> {
     Ok(path)
 }
 
-fn print_rows(work: &str, ours: &[Measure], theirs: &[Measure]) {
-    let cell = |value: Option<f64>| match value.filter(|value| value.is_finite()) {
-        Some(value) if value >= 100.0 || value.fract() == 0.0 => format!("{value:.0}"),
-        Some(value) => format!("{value:.*}", if value < 1.0 { 3 } else { 2 }),
-        None => String::new(),
-    };
-    let only_theirs = theirs
-        .iter()
-        .filter(|measure| measure.value_in(ours).is_none());
-    for measure in ours.iter().chain(only_theirs) {
-        let (ours, theirs) = (measure.value_in(ours), measure.value_in(theirs));
-        let ratio = cell(ours.zip(theirs).map(|(ours, theirs)| ours / theirs));
-        let (name, unit, ours, theirs) = (measure.name, measure.unit, cell(ours), cell(theirs));
-        println!("| {work} | {name}, {unit} | {ours} | {theirs} | {ratio} |");
+/// The program that an option names, which may be `none`.
+pub(crate) fn binary(
+    given: Option<&Path>,
+    default: impl FnOnce() -> Result<PathBuf>,
+) -> Result<Option<PathBuf>> {
+    match given {
+        Some(path) if path.as_os_str() == "none" => Ok(None),
+        Some(path) => Ok(Some(path.to_owned())),
+        None => default().map(Some),
     }
 }

@@ -1,7 +1,7 @@
 //! `bench kubernetes`: the traffic of the apiservers of a large cluster, on ferrod and on etcd.
 //!
 //! `traffic.rs` has the rates, `connection.rs` sends them, `cache.rs` checks each event, and
-//! `rows.rs` has the measurements. `docs/benchmarks.md` describes the method.
+//! `rows.rs` has the measurements. `docs/internals/benchmarks.md` describes the method.
 
 mod batches;
 mod bulk_reads;
@@ -27,6 +27,7 @@ use anyhow::Result;
 use clap::ValueEnum;
 
 use crate::comparison::{Comparison, Table};
+use crate::figure::Figure;
 use crate::measure::Measure;
 pub(crate) use large_store::LargeStore;
 use rows::Subject;
@@ -34,7 +35,7 @@ use traffic::Release;
 
 /// Options of the benchmark with the traffic of Kubernetes.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Options {
+pub(crate) struct Options {
     #[command(flatten)]
     comparison: Comparison,
     /// What to measure
@@ -145,7 +146,7 @@ impl Row {
 ///
 /// # Errors
 /// When a server does not start, or a measurement fails on it.
-pub fn run(options: &Options) -> Result<()> {
+pub(crate) fn run(options: &Options) -> Result<Vec<Figure>> {
     let mut table = Table::begin(&options.comparison)?;
     for row in &options.only {
         let runs = if row.repeats_itself() {

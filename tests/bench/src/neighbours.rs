@@ -1,7 +1,7 @@
 //! `bench neighbours`: what a polite client sees beside a greedy one, on ferrod and on etcd.
 //!
 //! `greedy.rs` and `polite.rs` have the two clients, and `rows.rs` runs them together.
-//! `docs/benchmarks.md` describes the method.
+//! `docs/internals/benchmarks.md` describes the method.
 
 mod greedy;
 mod polite;
@@ -11,10 +11,11 @@ use anyhow::Result;
 use clap::ValueEnum;
 
 use crate::comparison::{Comparison, Table};
+use crate::figure::Figure;
 
 /// Options of the benchmark with a polite and a greedy client.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Options {
+pub(crate) struct Options {
     #[command(flatten)]
     comparison: Comparison,
     /// The greedy clients; all if not given
@@ -65,7 +66,7 @@ enum Row {
 ///
 /// # Errors
 /// When a server does not start, or a measurement fails on it.
-pub fn run(options: &Options) -> Result<()> {
+pub(crate) fn run(options: &Options) -> Result<Vec<Figure>> {
     let mut table = Table::begin(&options.comparison)?;
     let rows = if options.only.is_empty() {
         Row::value_variants()

@@ -1,7 +1,4 @@
-//! Formats the results: a table for the terminal, and JSON for programs. `report/page.rs` has the
-//! page of the manual.
-
-mod page;
+//! Formats the results: a table for the terminal, and JSON for programs.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,7 +7,8 @@ use anyhow::Result;
 use ferrod_harness::binaries::workspace;
 use serde::Serialize;
 
-use super::measure::{Demand, Measure, Verdict};
+use super::figure::{Figure, show};
+use super::measure::{Demand, Verdict};
 use super::scenario::Scenario;
 use super::target::Size;
 
@@ -36,8 +34,8 @@ struct Row {
     members: usize,
     scenario: &'static str,
     work: &'static str,
-    measure: &'static str,
-    unit: &'static str,
+    measure: String,
+    unit: String,
     subject: Option<f64>,
     peer: Option<f64>,
     ratio: Option<f64>,
@@ -48,7 +46,7 @@ struct Row {
 impl Report {
     pub(crate) fn new(subject: Option<&Path>, peer: Option<&Path>, size: Size) -> Result<Self> {
         Ok(Self {
-            date: first_line(Command::new("date").arg("+%Y-%m-%d")),
+            date: date(),
             command: command_line(),
             machine: machine(),
             commit: first_line(
@@ -66,44 +64,25 @@ impl Report {
         })
     }
 
-    /// Adds the measures of one scenario; either side may be missing.
-    pub(crate) fn add(
-        &mut self,
-        members: usize,
-        scenario: &Scenario,
-        subject: Option<&Vec<Measure>>,
-        peer: Option<&Vec<Measure>>,
-    ) {
-        let Some(shape) = subject.or(peer) else {
-            return;
-        };
-        for Measure { name, unit, .. } in shape {
-            // Not every server has everything that is measured.
-            let value = |measures: &Vec<Measure>| {
-                let found = measures.iter().find(|measure| measure.name == *name);
-                found.map(|measure| measure.value)
-            };
-            let (ours, theirs) = (subject.and_then(value), peer.and_then(value));
-            let ratio = ours.zip(theirs).map(|(o, t)| o / t);
-            let ratio = ratio.filter(|r| r.is_finite());
-            let demand = scenario
-                .demands
-                .iter()
-                .find(|(n, _)| n == name)
-                .map(|(_, d)| *d);
-            self.rows.push(Row {
-                members,
-                scenario: scenario.name,
-                work: scenario.work,
-                measure: name,
-                unit,
-                subject: ours,
-                peer: theirs,
-                ratio,
-                demand,
-                verdict: demand.and_then(|d| d.judge(ours, ratio)),
-            });
-        }
+    /// Adds a figure of a scenario.
+    pub(crate) fn add(&mut self, members: usize, scenario: &Scenario, figure: &Figure) {
+        let demand = scenario
+            .demands
+            .iter()
+            .find(|(name, _)| *name == figure.measure);
+        let demand = demand.map(|(_, demand)| *demand);
+        self.rows.push(Row {
+            members,
+            scenario: scenario.name,
+            work: scenario.work,
+            measure: figure.measure.clone(),
+            unit: figure.unit.clone(),
+            subject: figure.ours,
+            peer: figure.theirs,
+            ratio: figure.ratio(),
+            demand,
+            verdict: demand.and_then(|d| d.judge(figure.ours, figure.ratio())),
+        });
     }
 
     /// The table for the terminal.
@@ -123,7 +102,7 @@ impl Report {
                 show(row.subject),
                 show(row.peer),
                 row.unit,
-                row.ratio.map_or_else(String::new, |r| format!("{r:.2}")),
+                show(row.ratio),
                 text(row.demand),
                 text(row.verdict),
             );
@@ -142,12 +121,8 @@ pub(crate) fn text(value: Option<impl std::fmt::Display>) -> String {
     value.map_or_else(String::new, |v| v.to_string())
 }
 
-pub(crate) fn show(value: Option<f64>) -> String {
-    match value {
-        None => String::new(),
-        Some(v) if v >= 100.0 => format!("{v:.0}"),
-        Some(v) => format!("{v:.2}"),
-    }
+pub(crate) fn date() -> String {
+    first_line(Command::new("date").arg("+%Y-%m-%d"))
 }
 
 /// The command that gives this table again.
@@ -162,7 +137,7 @@ fn version(binary: &Path) -> String {
     first_line(Command::new(binary).arg("--version"))
 }
 
-fn machine() -> String {
+pub(crate) fn machine() -> String {
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
     let cpu = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = cpu

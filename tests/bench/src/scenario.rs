@@ -1,4 +1,4 @@
-//! The scenarios, which are the rows of the table in `docs/benchmarks.md`.
+//! The scenarios of the general suite.
 
 mod backups;
 mod cluster;

@@ -7,6 +7,7 @@ use ferrod_harness::{Program, binaries};
 use super::bucket::{gaps, wait_shipped};
 use super::fresh_puts::FreshPuts;
 use super::{BackupBench, Compared, quantile};
+use crate::comparison::binary;
 use crate::load::{THOUSAND, closed_loop, finish};
 use crate::measure::{Demand, measure};
 use crate::meter::Meter;
@@ -18,7 +19,7 @@ const REPLAYS: usize = 3;
 const PREFIX: &str = "replay";
 
 pub(super) async fn run(bench: &BackupBench<'_>) -> Result<Vec<Compared>> {
-    let peer = crate::binary(bench.options.peer.as_deref(), || binaries::etcd("etcd"))?;
+    let peer = binary(bench.options.peer.as_deref(), || binaries::etcd("etcd"))?;
     let bucket = bench.bucket(bench.options.bucket)?;
     eprintln!("replay: writing the log");
     let target = bench

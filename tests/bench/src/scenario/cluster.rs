@@ -1,4 +1,4 @@
-//! Scenarios with several members, which are the rows of the second table in `docs/benchmarks.md`.
+//! Scenarios with several members.
 
 mod failover;
 mod from_etcd;
