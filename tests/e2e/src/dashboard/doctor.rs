@@ -71,10 +71,12 @@ async fn falls_apart(cluster: &mut Cluster) -> Result<()> {
     finds(&[&first], "alarm", r#""member":"m2""#).await?;
     Admin::enable(client).await?;
     finds(&[&all], "alarm", "NOSPACE").await?;
-    tool(
-        &binaries::ferroctl()?,
-        &[&first, &root, "--dial-timeout=30s", "alarm", "disarm"],
-    )?;
+    // The log records a commit only with the next entry. Without the put, a member that is killed
+    // and finds no quorum would show the alarm again.
+    for command in [&["alarm", "disarm"][..], &["put", "key", "value"]] {
+        let flags = [first.as_str(), &root, "--dial-timeout=30s"];
+        tool(&binaries::ferroctl()?, &[&flags, command].concat())?;
+    }
 
     cluster.kill(2)?;
     finds(&[&first, &root], "member-down", "m3 does not answer").await?;
