@@ -84,6 +84,17 @@ const END_TO_END: &[(&str, &[EndToEnd])] = &[
         ],
     ),
     (
+        "cluster-long",
+        &[
+            (
+                "deaths in a snapshot",
+                "cluster --scenario=far-behind-deaths",
+            ),
+            ("a broken snapshot", "cluster --scenario=far-behind-cut"),
+            ("lease checkpoints", "cluster --scenario=leases-recorded"),
+        ],
+    ),
+    (
         "load",
         &[
             ("bad neighbours", "neighbours"),

@@ -61,7 +61,7 @@ pub(super) async fn paused(cluster: &mut Cluster) -> Result<()> {
     let leader = cluster.leader().await?;
     let follower = cluster.other_than(leader);
     cluster.process(follower)?.pause()?;
-    write(cluster, leader, KEYS).await?;
+    write(cluster, leader, KEYS, &vec![0; VALUE_BYTES]).await?;
     cluster.process(follower)?.resume()?;
     received(cluster, follower).await
 }
@@ -95,8 +95,10 @@ pub(super) async fn cut(testbed: &mut Testbed) -> Result<()> {
     let leader = testbed.cluster.leader().await?;
     let follower = testbed.cluster.other_than(leader);
     testbed.cluster.kill(follower)?;
-    // Enough keys to make the snapshot as large as the log.
-    write(&testbed.cluster, leader, WRITES).await?;
+    // Values that do not compress make the snapshot as large as the log.
+    let mut noise = vec![0; VALUE_BYTES];
+    fastrand::Rng::with_seed(1).fill(&mut noise);
+    write(&testbed.cluster, leader, WRITES, &noise).await?;
     let before = testbed.faults()?.carried(follower);
     testbed.faults()?.cut_once(follower, CUT_AT);
     testbed.cluster.restart(follower).await?;
@@ -120,7 +122,7 @@ async fn fall_behind(cluster: &mut Cluster) -> Result<usize> {
     let leader = cluster.leader().await?;
     let follower = cluster.other_than(leader);
     cluster.kill(follower)?;
-    write(cluster, leader, KEYS).await?;
+    write(cluster, leader, KEYS, &vec![0; VALUE_BYTES]).await?;
     Ok(follower)
 }
 
@@ -151,21 +153,20 @@ pub(super) fn operation(changes: &[Change]) -> Option<Operation> {
 }
 
 /// A large unique value.
-fn value() -> Bytes {
+fn value(padding: &[u8]) -> Bytes {
     static NEXT: AtomicU64 = AtomicU64::new(0);
     let number = NEXT.fetch_add(1, Ordering::Relaxed);
-    let padding = vec![b'x'; VALUE_BYTES];
-    [number.to_string().as_bytes(), &padding].concat().into()
+    [number.to_string().as_bytes(), padding].concat().into()
 }
 
 /// Writes the same keys again and again, in addition to the writes of the clients.
-async fn write(cluster: &Cluster, member: usize, keys: usize) -> Result<()> {
+async fn write(cluster: &Cluster, member: usize, keys: usize, padding: &[u8]) -> Result<()> {
     let client = cluster.client(member).await?;
     let mut writes = 0;
     while writes < WRITES {
         let key = [PREFIX, (writes % keys).to_string().as_bytes()].concat();
         // Another leader may be elected meanwhile.
-        match client.put(key, value()).await {
+        match client.put(key, value(padding)).await {
             Ok(_) => writes += 1,
             Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
         }

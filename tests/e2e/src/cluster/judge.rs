@@ -76,7 +76,7 @@ pub(super) async fn judge(
     let revision = answer.header.context("an answer has a header")?.revision;
     let mut told = Vec::new();
     for member in cluster.members() {
-        told.push(tokio::time::timeout(PATIENCE, changes(cluster, member, revision)).await??);
+        told.push(changes(cluster, member, revision).await?);
     }
     for (member, other) in told.iter().enumerate() {
         ensure!(
@@ -123,10 +123,13 @@ async fn changes(
         start_revision: 1,
         ..Default::default()
     };
-    let mut stream = client.start_watch(create).await?;
+    let stalled = || format!("the watch of the history stalls at member {member}");
+    let started = tokio::time::timeout(PATIENCE, client.start_watch(create)).await;
+    let mut stream = started.with_context(stalled)??;
     let mut all: BTreeMap<i64, Vec<Change>> = BTreeMap::new();
     while all.keys().next_back().is_none_or(|newest| *newest < last) {
-        let response = stream.message().await?.context("the watch ended")?;
+        let next = tokio::time::timeout(PATIENCE, stream.message()).await;
+        let response = next.with_context(stalled)??.context("the watch ended")?;
         ensure!(!response.canceled, "the watch was cancelled: {response:?}");
         for event in response.events {
             let put = event.r#type() == EventType::Put;
