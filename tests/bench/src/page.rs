@@ -26,8 +26,8 @@ const PAGE: &str = "docs/benchmarks.md";
 const CHART: &str = "docs/images/benchmarks.svg";
 const END: &str = "<!-- end -->";
 
-/// Runs all commands, and writes the page if none has failed. A second call with the same programs
-/// runs only the commands that have no result yet.
+/// Runs all commands, and writes the page if none has failed. After a failure, a call with the same
+/// programs runs only the commands that have no result yet.
 pub(crate) fn write() -> Result<()> {
     let (ferrod, etcd) = (binaries::ferrod()?, binaries::etcd("etcd")?);
     let programs = [&ferrod, &binaries::ferroctl()?, &etcd].map(std::fs::read);
@@ -46,7 +46,9 @@ pub(crate) fn write() -> Result<()> {
         replace(&mut page, measured.table.name, &measured.markdown()?)?;
     }
     std::fs::write(root.join(CHART), chart::draw(&results)?).context(CHART)?;
-    std::fs::write(root.join(PAGE), page).context(PAGE)
+    std::fs::write(root.join(PAGE), page).context(PAGE)?;
+    // Otherwise the next call would publish these figures under its own date.
+    Ok(std::fs::remove_dir_all(kept)?)
 }
 
 fn measure_all(kept: &Path) -> Result<Vec<Measured>> {
