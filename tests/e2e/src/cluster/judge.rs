@@ -20,6 +20,9 @@ use super::{far_behind, foreign};
 /// Maximum time in which a member must return its history.
 const PATIENCE: Duration = Duration::from_secs(30);
 
+/// The changes of each revision.
+type History = BTreeMap<i64, Vec<Change>>;
+
 /// The number of checked operations and events.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Summary {
@@ -78,15 +81,9 @@ pub(super) async fn judge(
     for member in cluster.members() {
         told.push(changes(cluster, member, revision).await?);
     }
-    for (member, other) in told.iter().enumerate() {
-        ensure!(
-            *other == told[0],
-            "member {member} tells another history than member 0"
-        );
-    }
     let mut timeline = Timeline::default();
     let mut all = operations.to_vec();
-    for (revision, changes) in told.swap_remove(0) {
+    for (revision, changes) in agreed(told, revision)? {
         all.extend(far_behind::operation(&changes));
         timeline.push(revision, changes)?;
     }
@@ -110,12 +107,29 @@ pub(super) async fn judge(
     })
 }
 
-/// Returns all changes up to a revision, as a watch on this member reports them.
-async fn changes(
-    cluster: &Cluster,
-    member: usize,
-    last: i64,
-) -> Result<BTreeMap<i64, Vec<Change>>> {
+/// Returns the history up to the revision `last`, which must be the same on all members.
+///
+/// A member that was asked later may have told more: TCP can deliver a write seconds after its
+/// client has given up.
+fn agreed(mut told: Vec<History>, last: i64) -> Result<History> {
+    for (member, other) in told.iter().enumerate() {
+        for revision in 0..=last {
+            let (expected, found) = (told[0].get(&revision), other.get(&revision));
+            ensure!(
+                found == expected,
+                "revision {revision} is {found:.2000} at member {member}, but {expected:.2000} at member 0",
+                found = format!("{found:?}"),
+                expected = format!("{expected:?}"),
+            );
+        }
+    }
+    let mut history = told.swap_remove(0);
+    history.retain(|revision, _| *revision <= last);
+    Ok(history)
+}
+
+/// Returns all changes at least up to a revision, as a watch on this member reports them.
+async fn changes(cluster: &Cluster, member: usize, last: i64) -> Result<History> {
     let client = cluster.client(member).await?;
     let create = WatchCreateRequest {
         key: "\0".into(),
@@ -126,7 +140,7 @@ async fn changes(
     let stalled = || format!("the watch of the history stalls at member {member}");
     let started = tokio::time::timeout(PATIENCE, client.start_watch(create)).await;
     let mut stream = started.with_context(stalled)??;
-    let mut all: BTreeMap<i64, Vec<Change>> = BTreeMap::new();
+    let mut all = History::new();
     while all.keys().next_back().is_none_or(|newest| *newest < last) {
         let next = tokio::time::timeout(PATIENCE, stream.message()).await;
         let response = next.with_context(stalled)??.context("the watch ended")?;
@@ -142,4 +156,35 @@ async fn changes(
         }
     }
     Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn deletes(keys: &[&'static str]) -> History {
+        let delete = |key: &&'static str| {
+            vec![Change {
+                key: (*key).into(),
+                row: None,
+            }]
+        };
+        (2..).zip(keys.iter().map(delete)).collect()
+    }
+
+    #[test]
+    fn a_write_that_arrives_while_members_are_compared_is_left_out() {
+        let (early, late) = (deletes(&["a", "b"]), deletes(&["a", "b", "c"]));
+        for told in [vec![early.clone(), late.clone()], vec![late.clone(), late]] {
+            assert_eq!(agreed(told, 3).unwrap(), early);
+        }
+    }
+
+    #[test]
+    fn a_different_or_missing_revision_is_named() {
+        for other in [deletes(&["a", "c"]), deletes(&["a"])] {
+            let error = agreed(vec![deletes(&["a", "b"]), other], 3).unwrap_err();
+            assert!(error.to_string().starts_with("revision 3 is"), "{error}");
+        }
+    }
 }
