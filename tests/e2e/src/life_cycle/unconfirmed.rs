@@ -6,12 +6,12 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
 use ferrod_harness::member_files::member_dir;
-use ferrod_harness::{Cluster, PATIENCE, Program, Setup, run_test};
+use ferrod_harness::{Cluster, PATIENCE, Program, Setup, binaries, run_test};
 use ferrod_proto::etcdserverpb::SnapshotRequest;
 use ferrod_recovery::unconfirmed;
 use tonic::Code;
 
-use super::Operation::{Backup, RestoreOnOne};
+use super::Operation::Backup;
 use super::operator::{Operator, ends_with};
 
 const WAITS: &str = "serving no client until these members agree";
@@ -23,7 +23,9 @@ const WAITS: &str = "serving no client until these members agree";
 pub(crate) fn behind_an_older_member(old: &Program, new: &Path) -> Result<()> {
     run_test(async |folder| {
         let mut operator = Operator::begin(old, folder, 1).await?;
-        operator.take_all(&[Backup, RestoreOnOne]).await?;
+        operator.take_all(&[Backup]).await?;
+        let tool = binaries::released("ferroctl")?;
+        operator.serve_backup(old.path(), &tool, 1).await?;
         let joining = operator.program.clone().binary(new);
         let joining = joining.flag("--initial-cluster-state=existing");
         let cluster = &mut operator.cluster;

@@ -12,7 +12,7 @@ use super::{Operator, ferroctl};
 
 impl Operator {
     pub(super) async fn migrate(&mut self) -> Result<()> {
-        self.serve_backup(&binaries::etcd("etcd")?, &binaries::etcd("etcdutl")?)
+        self.serve_backup(&binaries::etcd("etcd")?, &binaries::etcd("etcdutl")?, 3)
             .await?;
         for member in self.cluster.members() {
             self.cluster.stop(member).await?;
@@ -38,7 +38,7 @@ impl Operator {
     /// If the level is held, one member is rolled back and upgraded again.
     pub(super) async fn upgrade(&mut self, choice: u8) -> Result<()> {
         let released = binaries::released("ferrod")?;
-        self.serve_backup(&released, &binaries::released("ferroctl")?)
+        self.serve_backup(&released, &binaries::released("ferroctl")?, 3)
             .await?;
         let is_held = choice % 2 == 1;
         self.is_held = is_held;
@@ -77,9 +77,14 @@ impl Operator {
         self.write_and_check(choice).await
     }
 
-    /// Replaces the cluster by three members of another server, whose own tool restores the backup.
-    async fn serve_backup(&mut self, server: &Path, tool: &Path) -> Result<()> {
-        self.give_up_cluster(3)?;
+    /// Replaces the cluster by members of another server, whose own tool restores the backup.
+    pub(in crate::life_cycle) async fn serve_backup(
+        &mut self,
+        server: &Path,
+        tool: &Path,
+        members: usize,
+    ) -> Result<()> {
+        self.give_up_cluster(members)?;
         let program = self.program.clone().binary(server);
         self.cluster
             .configure(|_, setup| setup.program(program.clone()));
