@@ -2,6 +2,9 @@
 //!
 //! Raft works over the connections that this member opens. But an etcd must call its leader to renew a
 //! lease. It takes over itself, because it may be unable to call any other member either.
+//!
+//! For the same reason it could not lead another etcd. So this member keeps leading while any etcd is
+//! connected to it: a member that works is not given up for one that does not.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -10,7 +13,7 @@ use ferrod_node::{LogIndex, Role};
 use tokio::sync::oneshot;
 
 use crate::context::PeerContext;
-use crate::directory::Peer;
+use crate::directory::{Peer, PeerDirectory};
 use crate::lane::Lane;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -23,8 +26,7 @@ pub(super) async fn if_never_called(context: &PeerContext, peer: &Peer) -> Infal
     loop {
         let committed = context.node.status().committed;
         tokio::time::sleep(INTERVAL).await;
-        // An etcd that runs requests its stream ten times a second.
-        uncalled = match peer.active_since().is_some() && peer.etcd_stream(Lane::Urgent).is_none() {
+        uncalled = match peer.active_since().is_some() && !is_called_by_etcd(&context.directory) {
             true => uncalled + INTERVAL,
             false => Duration::ZERO,
         };
@@ -39,6 +41,14 @@ pub(super) async fn if_never_called(context: &PeerContext, peer: &Peer) -> Infal
             tokio::time::sleep(RETRY_PAUSE).await;
         }
     }
+}
+
+/// Whether any etcd reads its stream. One that runs requests it ten times a second.
+fn is_called_by_etcd(directory: &PeerDirectory) -> bool {
+    let peers = directory.all();
+    peers
+        .iter()
+        .any(|peer| peer.etcd_stream(Lane::Urgent).is_some())
 }
 
 /// Whether this member leads, and the peer is a voter with the log up to this index.
@@ -60,4 +70,26 @@ async fn can_take_over(context: &PeerContext, peer: &Peer, index: LogIndex) -> b
     let all = receiver.await.ok().flatten().unwrap_or_default();
     all.iter()
         .any(|progress| progress.member == peer.id && progress.matched >= index)
+}
+
+#[cfg(test)]
+mod tests {
+    use ferrod_node::MemberId;
+    use tokio::sync::mpsc;
+
+    use super::*;
+
+    #[test]
+    fn one_connected_etcd_is_enough_to_keep_leading() {
+        let directory = PeerDirectory::default();
+        let urls = ["http://127.0.0.1:2380".to_owned()];
+        let peers = [2, 3].map(|id| directory.add(MemberId(id), &urls).unwrap());
+        for peer in peers {
+            let (stream, reader) = mpsc::channel(1);
+            peer.set_etcd_stream(Lane::Urgent, stream);
+            assert!(is_called_by_etcd(&directory));
+            drop(reader);
+            assert!(!is_called_by_etcd(&directory));
+        }
+    }
 }
