@@ -24,6 +24,8 @@ use super::site::Site;
 use super::world::{self, endpoint};
 use crate::life_cycle::contents::Contents;
 
+/// The level of the newest release, above which it refuses the data.
+const HOLD_FOR_ROLLBACK: &str = "--max-cluster-level=4";
 /// How long a state lasts before it is looked at: several restarts of a member that ends at once,
 /// and longer than etcd keeps a silent connection.
 const DWELL: Duration = Duration::from_secs(6);
@@ -69,7 +71,11 @@ impl Play {
     pub(super) async fn run(&self) -> Result<Outcome> {
         let has_backup = self.script.has_bucket() && self.lineup != Lineup::Etcd;
         let backup = has_backup.then(|| Backup::new(&self.folder)).transpose()?;
-        let subject = Program::new(&self.subject);
+        let mut subject = Program::new(&self.subject);
+        // With a members file, the newest release does not start at any level.
+        if self.script.has(&[Kind::OldImage]) && !self.script.has_members_file() {
+            subject = subject.flag(HOLD_FOR_ROLLBACK);
+        }
         let subject = match &backup {
             Some(backup) => backup.program(subject),
             None => subject,
