@@ -218,6 +218,10 @@ fn find_mutants(name: &str, options: &Options) -> Result<()> {
             .find_map(|seed| Some((seed, mutant.violation(seed)?)));
         let took = (now() - began).as_secs_f64();
         match found {
+            Some((seed, _)) if mutant.fails_without_it(seed) => {
+                println!("mutant {name}: NOT FOUND, because seed {seed} fails without it");
+                missed.lock().push(name);
+            }
             Some((seed, violation)) => {
                 let short: String = violation.chars().take(150).collect();
                 println!("mutant {name}: found by seed {seed} after {took:.1} s: {short}");
@@ -278,6 +282,20 @@ impl AnyMutant {
             AnyMutant::Mandate(mutant) => follow_file(seed, Some(mutant), false).err(),
         };
         Some(error?.to_string())
+    }
+
+    /// Runs the same simulation on a new thread, where no mutant is switched on.
+    fn fails_without_it(self, seed: u64) -> bool {
+        let control = std::thread::spawn(move || match self {
+            AnyMutant::Cluster(_) => once(seed, false, false).verdict.is_err(),
+            AnyMutant::Referee(_) | AnyMutant::Table(_) => {
+                compare_members(seed, None, false).is_err()
+            }
+            AnyMutant::Autopilot(_) | AnyMutant::Mandate(_) => {
+                follow_file(seed, None, false).is_err()
+            }
+        });
+        control.join().unwrap_or(true)
     }
 }
 

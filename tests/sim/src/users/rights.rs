@@ -78,7 +78,7 @@ impl Decisions {
             }
             for read in self.reads.get(&index).into_iter().flatten() {
                 let request = Request::Range(read.range.clone());
-                if rights.allows(&read.by, &request) != Some(read.allowed) {
+                if rights.allows(&read.by, &request) == Some(!read.allowed) {
                     return wrong(index, read, &rights);
                 }
                 decided += 1;
@@ -144,7 +144,8 @@ impl Rights {
         }
     }
 
-    /// Whether the user may do this. `None` if it also depends on the keys of a lease.
+    /// Whether the user may do this. `None` if it also depends on the keys of a lease, or on the
+    /// shape of etcd's interval tree, which may refuse a range whose end is before its start.
     fn allows(&self, by: &AuthInfo, request: &Request) -> Option<bool> {
         if !self.is_enabled {
             return Some(true);
@@ -171,7 +172,10 @@ impl Rights {
         };
         let is_known = by.revision > 0 || (self.follows_etcd && needs.keys.is_empty());
         let allowed = is_known && is_recent && needs.keys.iter().all(may);
-        (!allowed || is_root || !needs.a_lease).then_some(allowed)
+        let is_reversed =
+            |(_, key, end): &(i32, Bytes, Bytes)| !matches!(**end, [] | [0]) && end < key;
+        let is_open = needs.a_lease || (self.follows_etcd && needs.keys.iter().any(is_reversed));
+        (!allowed || is_root || !is_open).then_some(allowed)
     }
 
     /// Whether one permission of the user contains this key.
