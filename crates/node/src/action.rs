@@ -100,7 +100,7 @@ pub enum Input {
 pub enum Action {
     /// Role, leader or term changed.
     RoleChanged(SoftState),
-    /// The leader's connections have closed. Send [`Input::CampaignDue`] after this part of
+    /// The leader is gone or deposed. Send [`Input::CampaignDue`] after this part of
     /// [`Timing::campaign_within`](crate::Timing::campaign_within). Replaces an earlier action of
     /// this kind.
     CampaignSoon {

@@ -303,7 +303,7 @@ impl Core {
                     self.read_response(message.from, context),
                 ]));
             }
-            PeerBody::Vote { .. } => self.answer_vote(message),
+            PeerBody::Vote { .. } => self.answer_vote(message, actions),
             PeerBody::TimeoutNow => {
                 let message = convert::raft_message(message);
                 self.pending_campaign =

@@ -19,15 +19,14 @@ pub(super) enum PendingCampaign {
     TakeOver(eraftpb::Message, u32),
 }
 
-/// Attempts to replace a leader whose connections have closed. After that, the election timeout
-/// decides.
+/// Attempts of a [`FastElection`]. After that, the election timeout decides.
 const FAST_ELECTION_TRIES_MAX: u32 = 5;
 
 /// Entries that were read from the disk are dropped from memory if they are not used for this
 /// number of ticks.
 const TICKS_PER_CHUNK: u64 = 20;
 
-/// The search for a new leader after the old one's connections closed.
+/// The search for a new leader after the old one's connections closed, or a transfer failed.
 pub(super) struct FastElection {
     /// Number of attempts so far.
     tries: u32,
@@ -184,14 +183,16 @@ impl Core {
     /// raft-rs ignores both while it knows a leader, and may have heard from one since it granted
     /// the pre-vote. But the candidate has raised its term by now, which deposes that leader.
     /// Without the vote, no member would lead until an election timeout has passed.
-    pub(super) fn answer_vote(&mut self, request: PeerMessage) {
-        let candidacy = (request.from, request.term);
+    pub(super) fn answer_vote(&mut self, request: PeerMessage, actions: &mut Vec<Action>) {
+        let (candidate, term) = (request.from, request.term);
+        let candidacy = (candidate, term);
+        let is_transfer = matches!(request.body, PeerBody::Vote { transfer: true, .. });
         let is_pre_vote = matches!(request.body, PeerBody::Vote { pre: true, .. });
         let raft = &mut self.raft.raft;
         if !is_pre_vote
             && self.granted_pre_vote == Some(candidacy)
             && raft.state == StateRole::Follower
-            && raft.term < request.term.0
+            && raft.term < term.0
         {
             raft.become_follower(raft.term, raft::INVALID_ID);
         }
@@ -204,6 +205,13 @@ impl Core {
         };
         if self.raft.raft.msgs[earlier..].iter().any(grants) {
             self.granted_pre_vote = Some(candidacy);
+        }
+        // A transfer skips the pre-vote, so it deposes the leader even if it comes so late that the
+        // candidate's log is too short to win.
+        let raft = &self.raft.raft;
+        let has_refused = raft.term == term.0 && raft.vote == raft::INVALID_ID;
+        if is_transfer && has_refused && raft.leader_id == raft::INVALID_ID {
+            self.begin_fast_election(candidate, actions);
         }
     }
 
@@ -219,20 +227,24 @@ impl Core {
         }
         if raft.state == StateRole::Follower && raft.leader_id == peer.0 {
             raft.become_follower(raft.term, raft::INVALID_ID);
-            let first = FastElection {
-                tries: 0,
-                term: raft.term,
-                candidacy: None,
-            };
-            let (seed, member) = (self.config.seed, self.config.member);
-            let others = self.conf_state.voters.iter();
-            let others = others.filter(|other| ![member, peer].contains(other));
-            let others = others.map(|other| other.0);
-            let is_avoided = |id| !self.is_preferred(MemberId(id));
-            let permille =
-                jitter::first_campaign_delay(seed, member.0, first.term, others, is_avoided);
-            self.schedule_fast_election(first, permille, actions);
+            self.begin_fast_election(peer, actions);
         }
+    }
+
+    /// Plans a campaign, in turn with all voters but the one that has `failed`.
+    fn begin_fast_election(&mut self, failed: MemberId, actions: &mut Vec<Action>) {
+        let first = FastElection {
+            tries: 0,
+            term: self.raft.raft.term,
+            candidacy: None,
+        };
+        let (seed, member) = (self.config.seed, self.config.member);
+        let others = self.conf_state.voters.iter();
+        let others = others.filter(|other| ![member, failed].contains(other));
+        let others = others.map(|other| other.0);
+        let is_avoided = |id| !self.is_preferred(MemberId(id));
+        let permille = jitter::first_campaign_delay(seed, member.0, first.term, others, is_avoided);
+        self.schedule_fast_election(first, permille, actions);
     }
 
     /// Campaigns if there is still no leader, because the delay after [`Action::CampaignSoon`] is
