@@ -3,6 +3,8 @@
 use super::outcome::{Outcome, PHASES, Phases};
 use super::script::{Kind, Lineup, Members, Script};
 
+const NO_SPACE: &str = "database space exceeded";
+
 /// The deliberate differences, by their rows in `docs/compatibility.md`, which has the reasons.
 const DIFFERENCES: [(&str, Difference); 6] = [
     (
@@ -123,6 +125,8 @@ pub(super) fn expected(script: &Script, lineup: Lineup, etcd: &Outcome) -> Phase
             // The value may be invalid.
             excused = excused.with(script.struck_by(&[Kind::Flag]));
         }
+        // On a full disk, an etcd member exits whenever its file happens to grow.
+        let by_chance = by_chance.with(with_full_disk(&case).without(ferrod));
         let absent = excused.among(ferrod).with(by_chance);
         let left = case.serving.without(absent);
         match absent.count() == 0 || script.is_majority(left) {
@@ -164,8 +168,12 @@ pub(super) fn faults(
     // An etcd member counts the size of its file, and its alarm stops all members.
     let is_stopped_by_etcd = seen.no_space.among(script.etcd(lineup)).count() > 0;
     for (phase, expected) in expected(script, lineup, etcd).into_iter().enumerate() {
+        // A true alarm waits for an operator, even with a members file.
+        let are_both_full = seen.no_space.count() > 0
+            && etcd.serving[phase].count() == 0
+            && etcd.errors[phase].values().any(|it| it.contains(NO_SPACE));
         let missing = missing(script, expected, seen.serving[phase]).iter();
-        for member in missing.filter(|_| !is_stopped_by_etcd) {
+        for member in missing.filter(|_| !is_stopped_by_etcd && !are_both_full) {
             let error = seen.errors[phase].get(&member).map_or("", String::as_str);
             let (member, when) = (member + 1, PHASES[phase]);
             faults.push(format!("member {member} does not serve {when}: {error}"));
@@ -293,6 +301,31 @@ mod tests {
             |mishaps| expected(&script(mishaps), Lineup::Ferrod, &Outcome::default())[1].count();
         assert_eq!((after("wipe@1"), after("wipe@12")), (3, 0));
         assert!(script("wipe@12").keeps_writes(Lineup::Ferrod));
+    }
+
+    #[test]
+    fn a_full_store_excuses_members_only_if_etcd_is_full_too() {
+        let script = "members-file/3/leader=1/etcd=3/flag@1:quota-backend-bytes=1";
+        let script: Script = script.parse().unwrap();
+        let down = Outcome::default();
+        let mut full = down.clone();
+        full.no_space = (0..1).collect();
+        full.errors[1].insert(0, NO_SPACE.to_owned());
+        let count = |seen, etcd| faults(&script, Lineup::Ferrod, seen, etcd).len();
+        assert_eq!(count(&full, &full), 0);
+        assert_eq!(count(&full, &down), 3);
+        assert_eq!(count(&down, &full), 3);
+    }
+
+    #[test]
+    fn an_etcd_member_may_exit_while_its_disk_is_full() {
+        let script: Script = "systemd/3/leader=1/etcd=3/full-disk@3".parse().unwrap();
+        let etcd = Outcome {
+            serving: [script.all(); 2],
+            ..Outcome::default()
+        };
+        let expected = expected(&script, Lineup::Mixed, &etcd);
+        assert_eq!(expected, [(0..2).collect(), script.all()]);
     }
 
     #[test]

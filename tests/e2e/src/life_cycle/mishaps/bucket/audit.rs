@@ -85,8 +85,10 @@ impl<'a> Audit<'a> {
             checks.push(restored.context("what was restorable before the mishaps"));
         }
         let first = format!("--to-revision={}", self.first.revision);
-        for flags in [&[][..], &[first.as_str()], &["--to-time=3s ago"]] {
-            checks.push(self.check_choice(flags, witness).await);
+        checks.push(self.check_choice(&[&first], witness).await);
+        if is_over || !self.seems_replaced()? {
+            checks.push(self.check_choice(&[], witness).await);
+            checks.push(self.check_choice(&["--to-time=3s ago"], witness).await);
         }
         if witness.is_some() && script.has(&[Kind::Emptied]) && !self.is_reported()? {
             self.faults
@@ -131,6 +133,15 @@ impl<'a> Audit<'a> {
         Ok(firing.iter().any(|alert| alert.contains("Backup")))
     }
 
+    /// A cluster without its key writes nothing to the bucket, where a drill or a forced copy then
+    /// looks exactly like a real recovery. Only an alert can tell the operator.
+    fn seems_replaced(&self) -> Result<bool> {
+        let script = &self.site.script;
+        Ok(script.has(&[Kind::ForgottenKey])
+            && script.has(&[Kind::Drill, Kind::ForcedCopy])
+            && self.is_reported()?)
+    }
+
     /// One of the windows that `backup list` shows must give this state.
     async fn check_restores(&self, state: &State) -> Result<()> {
         let windows = self.backup.bucket.windows().await?;
@@ -156,7 +167,10 @@ impl<'a> Audit<'a> {
             return Ok(());
         };
         let is_own = match witness.filter(|_| self.site.script.keeps_data()) {
-            Some(witness) => restored == read(&endpoint(witness), restored.revision).await?,
+            Some(witness) => {
+                let own = read(&endpoint(witness), restored.revision).await;
+                restored == own.with_context(|| format!("compare a restore with {flags:?}"))?
+            }
             // The clients never change a key.
             None => self
                 .first
