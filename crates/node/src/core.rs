@@ -37,7 +37,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use ferrod_env::{Mutant, mutated};
 use ferrod_raftlog::CheckedLog;
-use raft::RawNode;
+use raft::{ProgressState, RawNode};
 
 use self::apply_queue::ApplyQueue;
 use self::election::{FastElection, PendingCampaign, RemovalNotice};
@@ -279,7 +279,7 @@ impl Core {
             {
                 return;
             }
-            PeerBody::Rejected { index, .. } => {
+            PeerBody::Rejected { index, .. } if !self.probes_elsewhere(message.from, *index) => {
                 self.repeated_appends.rejected(message.from, *index);
             }
             _ => {}
@@ -327,6 +327,15 @@ impl Core {
         self.leads()
             && rejection.term.0 == raft.term
             && progress.is_some_and(|progress| hint.0 < progress.matched)
+    }
+
+    /// Returns whether this leader probes a member's log at another index than the rejected one.
+    /// Then the rejection answers an older message, and the probe may still be on its way.
+    fn probes_elsewhere(&self, member: MemberId, rejected: LogIndex) -> bool {
+        self.raft.raft.prs().get(member.0).is_some_and(|progress| {
+            progress.state == ProgressState::Probe
+                && progress.next_idx.checked_sub(1) != Some(rejected.0)
+        })
     }
 
     /// Returns whether a message contains entries while too much memory is already in use for
