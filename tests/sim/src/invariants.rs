@@ -53,6 +53,12 @@ impl Invariants {
         self.committed.len() as u64
     }
 
+    /// Bytes of the committed entries after an index.
+    pub(super) fn bytes_after(&self, index: u64) -> usize {
+        let entries = self.committed.iter().skip(index as usize);
+        entries.map(|entry| entry.bytes).sum()
+    }
+
     /// Terms that had a leader.
     pub(super) fn elections(&self) -> usize {
         self.leaders.len()

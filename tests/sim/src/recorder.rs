@@ -50,6 +50,8 @@ pub(super) struct AppliedEntry {
     pub(super) term: u64,
     /// Hash of the payload.
     pub(super) payload: u64,
+    /// Length of the payload.
+    pub(super) bytes: usize,
     /// Hash of what it did.
     pub(super) effect: u64,
     /// The request, or the name of a change of membership; 0 if it has none.
@@ -167,10 +169,12 @@ impl StateMachine for Recorder {
         let accepted = change.conf_state.is_some();
         let committed = &change.committed;
         let index = committed.index.0;
+        let payload = committed.change.encode();
         let applied = AppliedEntry {
             index,
             term: committed.term.0,
-            payload: hash(&committed.change.encode()),
+            payload: hash(&payload),
+            bytes: payload.len(),
             effect: u64::from(accepted),
             request: committed.change.id,
         };
@@ -214,6 +218,7 @@ impl Recorder {
                 index: entry.index.0,
                 term: entry.term.0,
                 payload: hash(&entry.payload),
+                bytes: entry.payload.len(),
                 effect: 0,
                 request: 0,
             },

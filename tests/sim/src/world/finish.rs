@@ -16,7 +16,7 @@ fn recovery() -> Duration {
     Duration::from_secs(1) + TICK * ELECTION_TICKS * 2 * 3
 }
 
-/// Time for all members to catch up, and for leases to end.
+/// Time for all members to catch up, and for leases to end, unless a link is too slow for that.
 const CALM: Duration = Duration::from_secs(60);
 
 /// How late a lease may end when nothing is wrong: a new leader's full time and its extension, a
@@ -70,7 +70,8 @@ impl World {
     ///
     /// covers: C-10
     fn calm_down(&mut self) -> Judged {
-        let end = self.now + CALM;
+        let calm = CALM.max(self.backlog_takes() * 5 / 4);
+        let end = self.now + calm;
         while self.now < end {
             self.run_until(self.now + Duration::from_millis(500))?;
             if self.calls.is_empty()
@@ -84,12 +85,23 @@ impl World {
         }
         let heard: Vec<i64> = self.subscribers.iter().map(|s| s.next).collect();
         let text = format!(
-            "after {CALM:?} without troubles: {}; calls {:?}; subscribers wait for {heard:?} of {}",
+            "after {calm:?} without troubles: {}; calls {:?}; subscribers wait for {heard:?} of {}",
             self.standings(),
             self.calls,
             self.invariants.timeline.last()
         );
         Err(Violation::new("C-10", text))
+    }
+
+    /// Time that a link needs to carry one copy of the entries that the last member lacks. A sole
+    /// voter commits without the network, so its learners can be minutes behind.
+    fn backlog_takes(&self) -> Duration {
+        let Some(speed) = self.plan.links.bytes_per_second else {
+            return Duration::ZERO;
+        };
+        let running = self.hosts.values().filter_map(|host| host.running.as_ref());
+        let backlogs = running.map(|process| self.invariants.bytes_after(process.applied));
+        Duration::from_millis(backlogs.max().unwrap_or(0) as u64 * 1_000 / speed)
     }
 
     fn leases_are_over(&self) -> bool {
