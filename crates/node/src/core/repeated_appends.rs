@@ -27,8 +27,8 @@ struct SentEntries {
 }
 
 impl RepeatedAppends {
-    /// Returns whether this message only repeats the one before it, and does so too early. Then it
-    /// is dropped as if it had been lost.
+    /// Returns whether this message repeats the one before it, and does so too early. Then it is
+    /// dropped as if it had been lost. Only its start counts, because a probe grows with the log.
     pub(super) fn is_too_early(&mut self, message: &PeerMessage, tick: u64) -> bool {
         let PeerBody::Append {
             prev_index,
@@ -44,7 +44,7 @@ impl RepeatedAppends {
         let (prev_index, last_index) = (*prev_index, last_entry.index);
         let mut pause = 1;
         if let Some(last) = self.last.get(&message.to)
-            && (last.prev_index, last.last_index) == (prev_index, last_index)
+            && last.prev_index == prev_index
         {
             if tick < last.at_tick + last.pause {
                 return true;
@@ -113,6 +113,13 @@ mod tests {
     fn the_same_entries_are_sent_with_growing_pauses() {
         let mut appends = RepeatedAppends::default();
         let sent = (0..40).filter(|tick| !appends.is_too_early(&append(7, 2), *tick));
+        assert_eq!(sent.collect::<Vec<_>>(), [0, 1, 3, 7, 15, 31]);
+    }
+
+    #[test]
+    fn new_entries_at_the_end_do_not_shorten_the_pauses() {
+        let mut appends = RepeatedAppends::default();
+        let sent = (0..40).filter(|tick| !appends.is_too_early(&append(7, 2 + tick), *tick));
         assert_eq!(sent.collect::<Vec<_>>(), [0, 1, 3, 7, 15, 31]);
     }
 
