@@ -70,22 +70,27 @@ impl World {
     ///
     /// covers: C-10
     fn calm_down(&mut self) -> Judged {
-        let calm = CALM.max(self.backlog_takes() * 5 / 4);
-        let end = self.now + calm;
+        let began = self.now;
+        let end = began + CALM.max(self.backlog_takes() * 5 / 4);
         while self.now < end {
             self.run_until(self.now + Duration::from_millis(500))?;
-            if self.calls.is_empty()
+            // Calls and leases do not wait for a member that is behind.
+            let is_idle = self.calls.is_empty() && self.leases_are_over();
+            if !is_idle && self.now >= began + CALM {
+                break;
+            }
+            if is_idle
                 && self.all_agree()
                 && !self.hosts.values().any(Host::is_doubted)
                 && self.all_have_heard()
-                && self.leases_are_over()
             {
                 return Ok(());
             }
         }
         let heard: Vec<i64> = self.subscribers.iter().map(|s| s.next).collect();
         let text = format!(
-            "after {calm:?} without troubles: {}; calls {:?}; subscribers wait for {heard:?} of {}",
+            "after {:?} without troubles: {}; calls {:?}; subscribers wait for {heard:?} of {}",
+            self.now - began,
             self.standings(),
             self.calls,
             self.invariants.timeline.last()
