@@ -62,6 +62,11 @@ async fn set_back(testbed: &Testbed, count: usize, moment: &str) -> Result<u64> 
     let began = now();
     let line = format!("--prefix /a/ --yes {moment}");
     let (run, mut memory) = (Run::start(testbed.command(&line))?, 0);
+    // Linux can resume a parent while its child still has the parent's program and memory.
+    let (own, link) = (std::env::current_exe()?, format!("/proc/{}/exe", run.pid()));
+    while std::fs::read_link(&link).is_ok_and(|program| program == own) {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
     // A process that has ended has no such number.
     while let Ok(bytes) = anonymous_memory(run.pid()) {
         memory = memory.max(bytes);
