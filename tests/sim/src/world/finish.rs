@@ -16,7 +16,7 @@ fn recovery() -> Duration {
     Duration::from_secs(1) + TICK * ELECTION_TICKS * 2 * 3
 }
 
-/// Time for all members to catch up, and for leases to end, unless a link is too slow for that.
+/// Time for leases to end, and for all members to catch up if their links are fast enough.
 const CALM: Duration = Duration::from_secs(60);
 
 /// How late a lease may end when nothing is wrong: a new leader's full time and its extension, a
