@@ -20,8 +20,11 @@ use super::Programs;
 pub(super) use fixtures::record;
 use members::Members;
 
-/// The file in the fixture of a backup. Other fixtures have a folder for each member.
+/// What the fixture of a backup has. Other fixtures have a folder for each member, and some a members
+/// file.
 const BACKUP: &str = "backup.db";
+const BUCKET: &str = "bucket";
+const MEMBERS_FILE: &str = "members.yaml";
 
 /// Later versions may add rows to these buckets.
 const MAY_GROW: [&str; 2] = ["row meta ", "row cluster "];
@@ -65,7 +68,7 @@ fn record_of(archive: &Path) -> PathBuf {
 fn open(programs: &Programs, archive: &Path) -> Result<Vec<String>> {
     run_test(async |folder| {
         tar::Archive::new(GzDecoder::new(File::open(archive)?)).unpack(folder)?;
-        if folder.join(BACKUP).exists() {
+        if members::count(folder) == 0 {
             members::restore(programs, folder, &[])?;
         }
         let members = Members::start(&programs.ferrod, folder, members::count(folder)).await?;

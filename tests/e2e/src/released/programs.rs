@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 pub struct Programs {
     pub(super) ferrod: PathBuf,
     /// `None` for the library of this build, because cargo may not have built the program.
-    ferroctl: Option<PathBuf>,
+    pub(super) ferroctl: Option<PathBuf>,
 }
 
 impl Programs {

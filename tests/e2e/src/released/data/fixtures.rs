@@ -2,16 +2,18 @@
 
 use std::fs::File;
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use ferrod_harness::binaries;
-use ferrod_harness::run_test;
+use ferrod_harness::clock::poll;
+use ferrod_harness::programs::output;
+use ferrod_harness::{PATIENCE, Program, binaries, run_test};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
 use super::content::{self, connect};
 use super::members::{self, Members};
-use super::{BACKUP, open, record_of, writes};
+use super::{BACKUP, BUCKET, MEMBERS_FILE, open, record_of, writes};
 use crate::released::Programs;
 
 /// How the files of a fixture came about.
@@ -37,9 +39,15 @@ enum Fixture {
     Migrated,
     /// After a migration, etcd's files were removed and a member has written more.
     MigratedUsed,
+    /// Three members with a members file were killed.
+    Listed,
+    /// Two of them were lost, the third was recovered, and two new ones have joined.
+    Recovered,
+    /// The continuous backup of a member with keys, leases and users.
+    Bucket,
 }
 
-const FIXTURES: [(&str, Fixture); 10] = [
+const FIXTURES: [(&str, Fixture); 13] = [
     ("fresh", Fixture::Fresh),
     ("stopped", Fixture::Stopped),
     ("killed", Fixture::Killed),
@@ -50,6 +58,9 @@ const FIXTURES: [(&str, Fixture); 10] = [
     ("restored-used", Fixture::RestoredUsed),
     ("migrated", Fixture::Migrated),
     ("migrated-used", Fixture::MigratedUsed),
+    ("listed", Fixture::Listed),
+    ("recovered", Fixture::Recovered),
+    ("bucket", Fixture::Bucket),
 ];
 
 /// Writes all fixtures with their records to the new folder `release`.
@@ -95,6 +106,9 @@ impl Writer<'_> {
                 self.restored(&flags).await?;
                 self.write_more().await
             }
+            Fixture::Listed => kill(fill(self.listed().await?).await?).await,
+            Fixture::Recovered => self.recovered().await,
+            Fixture::Bucket => self.bucket().await,
             Fixture::Migrated => self.migrated().await,
             Fixture::MigratedUsed => {
                 self.migrated().await?;
@@ -142,8 +156,63 @@ impl Writer<'_> {
     async fn cluster(&self) -> Result<Vec<String>> {
         let members = fill(self.start(3).await?).await?;
         writes::members_and_alarm(&connect(&members.endpoint(), Some("root")).await?).await?;
-        let written = content::responses(&members.endpoint()).await?;
+        kill(members).await
+    }
+
+    async fn listed(&self) -> Result<Members> {
+        let entries = [1, 2, 3].map(|n| format!("  m{n}: {}\n", members::peer_url(n)));
+        let file = format!("voters: 3\nmembers:\n{}", entries.concat());
+        std::fs::write(self.folder.join(MEMBERS_FILE), file)?;
+        self.start_by(&["init"]).await
+    }
+
+    async fn recovered(&self) -> Result<Vec<String>> {
+        let members = self.listed().await?;
+        content::wait_for_version(&members.endpoint()).await?;
+        writes::keys(&connect(&members.endpoint(), None).await?).await?;
         members.kill()?;
+        for lost in ["m2", "m3"] {
+            std::fs::remove_dir_all(self.folder.join(lost))?;
+        }
+        stop(fill(self.start_by(&["recover", "--yes"]).await?).await?).await
+    }
+
+    /// Starts three members that wait for this command of `ferroctl cluster`.
+    async fn start_by(&self, words: &[&str]) -> Result<Members> {
+        let members = Members::spawn(Program::new(&self.programs.ferrod), self.folder, 3)?;
+        if words[0] == "recover" {
+            // The survivor has opened its data.
+            content::wait_for_version(&members.endpoint()).await?;
+        }
+        let mut command = Command::new(self.programs.ferroctl.as_ref().context("no release")?);
+        command.current_dir(self.folder).arg("cluster").args(words);
+        command.args([
+            "--command-timeout=60s",
+            "--endpoints",
+            &members::peer_url(1),
+        ]);
+        output(command).await?;
+        let client = connect(&members.endpoint(), None).await?;
+        let all_vote = poll(PATIENCE, async || {
+            let listed = client.member_list(true).await.ok()?.members;
+            listed.into_iter().filter(|row| !row.is_learner).nth(2)
+        });
+        all_vote.await.context("not all three vote")?;
+        members.wait().await
+    }
+
+    async fn bucket(&self) -> Result<Vec<String>> {
+        let url = members::bucket_url(self.folder);
+        let server = Program::new(&self.programs.ferrod).flag(format!("--backup-url={url}"));
+        let members = fill(Members::spawn(server, self.folder, 1)?.wait().await?).await?;
+        let client = connect(&members.endpoint(), Some("root")).await?;
+        let header = { client }.put("/last", "shipped").await?.header;
+        let end = format!("to revision {} at", header.context("a header")?.revision);
+        let list = || self.programs.run(&["ferroctl", "backup", "list", &url]);
+        let shipped = poll(PATIENCE, async || list().ok()?.find(&end));
+        shipped.await.context("the last put is not shipped")?;
+        let written = stop(members).await?;
+        std::fs::remove_dir_all(self.folder.join("m1"))?;
         Ok(written)
     }
 
@@ -193,13 +262,24 @@ async fn stop(members: Members) -> Result<Vec<String>> {
     Ok(written)
 }
 
+async fn kill(members: Members) -> Result<Vec<String>> {
+    let written = content::responses(&members.endpoint()).await?;
+    members.kill()?;
+    Ok(written)
+}
+
 /// Packs the backup or the data directories, without owners and times.
 fn pack(folder: &Path, archive: &Path) -> Result<()> {
     let compressed = GzEncoder::new(File::create(archive)?, Compression::best());
     let mut files = tar::Builder::new(compressed);
     files.mode(tar::HeaderMode::Deterministic);
-    if folder.join(BACKUP).exists() {
-        files.append_path_with_name(folder.join(BACKUP), BACKUP)?;
+    for name in [BACKUP, MEMBERS_FILE] {
+        if folder.join(name).exists() {
+            files.append_path_with_name(folder.join(name), name)?;
+        }
+    }
+    if folder.join(BUCKET).exists() {
+        files.append_dir_all(BUCKET, folder.join(BUCKET))?;
     }
     for number in 1..=members::count(folder) {
         let data_dir = format!("m{number}/data");
