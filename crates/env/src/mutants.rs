@@ -74,6 +74,44 @@ impl Mutant {
     ];
 }
 
+/// Declares further mutants, which cannot be variants of [`Mutant`] because programs may match it.
+/// The feature `mutants` of the calling crate compiles them in.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! mutants {
+    ($(#[$doc:meta])* pub enum $name:ident { $($(#[$about:meta])* $mutant:ident,)* }) => {
+        $(#[$doc])*
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub enum $name {
+            $($(#[$about])* $mutant,)*
+        }
+
+        #[cfg(feature = "mutants")]
+        thread_local! {
+            static ACTIVE: std::cell::Cell<Option<$name>> = const { std::cell::Cell::new(None) };
+        }
+
+        impl $name {
+            /// All of them.
+            pub const ALL: [$name; [$($name::$mutant),*].len()] = [$($name::$mutant),*];
+
+            /// Switches one mutant on for this thread, and the one before it off.
+            #[cfg(feature = "mutants")]
+            pub fn activate(mutant: Option<$name>) {
+                ACTIVE.set(mutant);
+            }
+
+            pub(crate) fn is_on(self) -> bool {
+                #[cfg(feature = "mutants")]
+                if ACTIVE.get() == Some(self) {
+                    return true;
+                }
+                false
+            }
+        }
+    };
+}
+
 #[cfg(feature = "mutants")]
 mod switch {
     use std::cell::Cell;

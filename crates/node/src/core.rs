@@ -48,6 +48,7 @@ use self::liveness::LastHeard;
 pub use self::mandate::Mandate;
 use self::mem_log::MemLog;
 use self::proposal_queue::ProposalQueue;
+pub use self::reads::ReadMutant;
 use self::reads::Reads;
 use self::ready_queue::ReadyQueue;
 use self::repeated_accepts::RepeatedAccepts;

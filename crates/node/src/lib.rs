@@ -91,5 +91,6 @@ pub use status::{Progress, ProgressCallback, Status};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::core::Mandate;
+    pub use crate::core::ReadMutant;
     pub use crate::machine::Monitor;
 }

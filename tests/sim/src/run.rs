@@ -8,6 +8,7 @@ use anyhow::{Context, Result, ensure};
 use ferrod_env::Mutant;
 use ferrod_harness::check::history::Summary;
 use ferrod_harness::clock::now;
+use ferrod_node::internal::ReadMutant;
 use ferrod_replica::internal::autopilot::AutopilotMutant;
 use ferrod_replica::internal::referee::RefereeMutant;
 use parking_lot::Mutex;
@@ -31,7 +32,7 @@ pub struct Options {
     #[arg(long)]
     pub failed_before: bool,
     /// As many seeds as so many minutes of real time allow
-    #[arg(long)]
+    #[arg(long, conflicts_with = "mutants", value_parser = clap::value_parser!(u64).range(1..))]
     pub minutes: Option<u64>,
     /// Prints everything that happens; for one seed
     #[arg(long)]
@@ -39,7 +40,7 @@ pub struct Options {
     /// Seeds or mutants that run in parallel; all processors by default
     #[arg(long)]
     pub jobs: Option<usize>,
-    /// Runs each seed twice and compares
+    /// Runs each seed twice and compares, not only one in fifty
     #[arg(long)]
     pub twice: bool,
     /// Runs only the simulation of the members file, or only its mutants
@@ -50,6 +51,9 @@ pub struct Options {
     #[arg(long)]
     pub mutants: Option<String>,
 }
+
+/// One of the seeds below this must find a mutant: those that the release check runs.
+const MUTANT_SEEDS: u64 = 10_000;
 
 /// Seeds that failed once: a number at the start of each line, then the fault.
 const FAILED_SEEDS: &str = include_str!("failed_seeds.txt");
@@ -67,7 +71,8 @@ fn failed_seeds() -> impl Iterator<Item = u64> {
 fn parse_range(text: &str) -> Result<Range<u64>, String> {
     let (low, high) = text.split_once("..").ok_or("expected FIRST..END")?;
     let number = |text: &str| text.parse().map_err(|_| format!("{text} is not a number"));
-    Ok(number(low)?..number(high)?)
+    let range = Some(number(low)?..number(high)?).filter(|range| !range.is_empty());
+    range.ok_or(format!("{text} has no seed"))
 }
 
 /// One run of a seed.
@@ -165,7 +170,7 @@ fn check(seed: u64, options: &Options) -> Result<Finished> {
         report(seed, &finished, violation);
         anyhow::bail!("seed {seed} breaks a promise");
     }
-    if options.twice {
+    if options.twice || seed.is_multiple_of(50) {
         let again = once(seed, false, false);
         ensure!(
             (again.hash, again.steps) == (finished.hash, finished.steps),
@@ -189,7 +194,6 @@ fn check(seed: u64, options: &Options) -> Result<Finished> {
 ///
 /// covers: C-12, P-L-02
 fn find_mutants(name: &str, options: &Options) -> Result<()> {
-    let (minutes, jobs) = (options.minutes.unwrap_or(3), options.jobs);
     ensure!(
         cfg!(feature = "mutants"),
         "this build has no mutants; use `cargo xtask sim --mutants`"
@@ -207,14 +211,15 @@ fn find_mutants(name: &str, options: &Options) -> Result<()> {
     // Some are found by a panic, whose message is reported here.
     std::panic::set_hook(Box::new(|_| {}));
     let missed = Mutex::new(Vec::new());
-    in_parallel(jobs, chosen.iter(), |mutant| {
+    in_parallel(options.jobs, chosen.iter(), |mutant| {
         // The switch is one of this thread.
         activate(*mutant);
         let name = mutant.name();
         let began = now();
-        let limit = Duration::from_secs(60 * minutes);
-        let found = (0..u64::MAX)
-            .take_while(|_| now() - began < limit)
+        let found = options
+            .seeds
+            .clone()
+            .unwrap_or(0..MUTANT_SEEDS)
             .find_map(|seed| Some((seed, mutant.violation(seed)?)));
         let took = (now() - began).as_secs_f64();
         match found {
@@ -247,6 +252,7 @@ fn find_mutants(name: &str, options: &Options) -> Result<()> {
 #[derive(Clone, Copy)]
 enum AnyMutant {
     Cluster(Mutant),
+    Read(ReadMutant),
     Referee(RefereeMutant),
     Table(TableMutant),
     Autopilot(AutopilotMutant),
@@ -257,6 +263,7 @@ impl AnyMutant {
     fn all() -> impl Iterator<Item = AnyMutant> {
         let of_cluster = Mutant::ALL.into_iter().map(AnyMutant::Cluster);
         of_cluster
+            .chain(ReadMutant::ALL.map(AnyMutant::Read))
             .chain(RefereeMutant::ALL.map(AnyMutant::Referee))
             .chain(TABLE_MUTANTS.map(AnyMutant::Table))
             .chain(AutopilotMutant::ALL.map(AnyMutant::Autopilot))
@@ -266,6 +273,7 @@ impl AnyMutant {
     fn name(self) -> String {
         match self {
             AnyMutant::Cluster(mutant) => format!("{mutant:?}"),
+            AnyMutant::Read(mutant) => format!("{mutant:?}"),
             AnyMutant::Referee(mutant) => format!("{mutant:?}"),
             AnyMutant::Autopilot(mutant) => format!("{mutant:?}"),
             AnyMutant::Mandate(mutant) => format!("{mutant:?}"),
@@ -275,7 +283,9 @@ impl AnyMutant {
 
     fn violation(self, seed: u64) -> Option<String> {
         let error = match self {
-            AnyMutant::Cluster(_) => return once(seed, false, false).verdict.err(),
+            AnyMutant::Cluster(_) | AnyMutant::Read(_) => {
+                return once(seed, false, false).verdict.err();
+            }
             AnyMutant::Referee(_) => compare_members(seed, None, false).err(),
             AnyMutant::Table(mutant) => compare_members(seed, Some(mutant), false).err(),
             AnyMutant::Autopilot(_) => follow_file(seed, None, false).err(),
@@ -287,7 +297,7 @@ impl AnyMutant {
     /// Runs the same simulation on a new thread, where no mutant is switched on.
     fn fails_without_it(self, seed: u64) -> bool {
         let control = std::thread::spawn(move || match self {
-            AnyMutant::Cluster(_) => once(seed, false, false).verdict.is_err(),
+            AnyMutant::Cluster(_) | AnyMutant::Read(_) => once(seed, false, false).verdict.is_err(),
             AnyMutant::Referee(_) | AnyMutant::Table(_) => {
                 compare_members(seed, None, false).is_err()
             }
@@ -314,10 +324,12 @@ fn without_panic<T>(run: impl FnOnce() -> Result<T> + UnwindSafe) -> Result<T> {
 #[cfg(feature = "mutants")]
 fn activate(mutant: AnyMutant) {
     ferrod_env::activate(None);
+    ReadMutant::activate(None);
     RefereeMutant::activate(None);
     AutopilotMutant::activate(None);
     match mutant {
         AnyMutant::Cluster(mutant) => ferrod_env::activate(Some(mutant)),
+        AnyMutant::Read(mutant) => ReadMutant::activate(Some(mutant)),
         AnyMutant::Referee(mutant) => RefereeMutant::activate(Some(mutant)),
         AnyMutant::Autopilot(mutant) => AutopilotMutant::activate(Some(mutant)),
         AnyMutant::Table(_) | AnyMutant::Mandate(_) => {}

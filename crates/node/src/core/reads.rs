@@ -130,6 +130,16 @@ impl Reads {
     }
 }
 
+ferrod_env::mutants! {
+    /// A bug on purpose in the read without a round of heartbeats.
+    pub enum ReadMutant {
+        /// The leader and the reader confirm a read although they are no majority.
+        MinorityConfirmsRead,
+        /// A new leader confirms a read before it has committed an entry of its term.
+        ReadBeforeFirstCommit,
+    }
+}
+
 impl Core {
     /// Whether this leader needs no round of heartbeats for a read of `reader`, because the two
     /// are a majority.
@@ -140,9 +150,10 @@ impl Core {
         let voters = &self.conf_state.voters;
         let both = [self.config.member, reader];
         let confirming = voters.iter().filter(|voter| both.contains(voter));
-        confirming.count() > voters.len() / 2
+        (confirming.count() > voters.len() / 2 || ReadMutant::MinorityConfirmsRead.is_on())
             && self.leads()
-            && self.raft.raft.commit_to_current_term()
+            && (self.raft.raft.commit_to_current_term()
+                || ReadMutant::ReadBeforeFirstCommit.is_on())
             && !self.etcd_peers.contains(reader)
     }
 
