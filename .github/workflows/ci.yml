@@ -10,7 +10,7 @@ jobs:
       - uses: actions/checkout@v6
       - run: mkdir target && rustc -vV > target/rustc-version
       - uses: actions/cache@v5
-        with: {path: ~/.cache/ferrod, key: "ferrod-${{ hashFiles('target/rustc-version', 'Cargo.lock', 'Cargo.toml') }}"}
+        with: {path: ~/.cache/ferrod/crates, key: "ferrod-${{ hashFiles('target/rustc-version', 'Cargo.lock', 'Cargo.toml') }}"}
       - run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/run
 
   # Everything that needs no other software, on systems on which `cargo xtask ci` cannot run.
@@ -29,7 +29,6 @@ jobs:
               -p ferrod-recovery -p ferrod-store -p ferrod-wal -p ferrod-watch
     runs-on: ${{ matrix.os }}
     timeout-minutes: 90
-    env: {CARGO_INCREMENTAL: 0}
     steps:
       - uses: actions/checkout@v6
       # See docs/installation.md. Later versions than 3.x do not work.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Stores the records of the page. `cargo xtask users coredns` checks CoreDNS's answers for such records.
+# Stores the records of the page. `cargo xtask e2e users coredns` checks CoreDNS's answers for such records.
 
 # shellcheck source=tests/manual/lib.sh
 source "$(dirname "$0")/lib.sh"

@@ -30,17 +30,6 @@ field() { at 1 get greeting --write-out=fields | sed -n "s/^\"$1\" : //p"; }
 is_shipped() { ferroctl backup list "$url" | grep "to revision $(field Revision) at"; }
 contents() { at "$1" get '' --prefix --write-out=json | jq .kvs && at "$1" lease list && at "$1" role list; }
 
-lose() {
-  local host
-  for host; do kill -KILL "$(<"$SCRATCH/machines/$host/pid")"; done
-  for host; do
-    on "$host"
-    systemctl stop ferrod
-    rm -r /var/lib/ferrod/member
-  done
-  on 1
-}
-
 start() {
   on_each '--no-block'
   await ferroctl --endpoints="$ENDPOINTS" endpoint health

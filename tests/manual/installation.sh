@@ -6,8 +6,8 @@ source "$(dirname "$0")/lib.sh"
 
 export ETCDCTL_COMMAND_TIMEOUT=60s ETCDCTL_DIAL_TIMEOUT=60s
 
-elsewhere 'cargo install' 'cargo xtask nightly install'
-elsewhere 'apt install' 'cargo xtask nightly packages'
+elsewhere 'cargo install' 'cargo xtask release-check cargo-install'
+elsewhere 'apt install' 'cargo xtask release-check packages'
 elsewhere 'docker load' 'the page says that it was never run'
 
 block ferrod 2>log &

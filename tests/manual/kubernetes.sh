@@ -4,7 +4,7 @@
 # shellcheck source=tests/manual/lib.sh
 source "$(dirname "$0")/lib.sh"
 
-suite='cargo xtask users kubernetes'
+suite='cargo xtask e2e users kubernetes'
 elsewhere 'cat > members.yaml' "$suite"
 elsewhere 'cat > /etc/default/ferrod' "$suite"
 elsewhere 'kubeadm certs renew' 'the page says that it is not tested'

@@ -22,6 +22,7 @@ fi
 REPOSITORY=$(realpath "$(dirname "$0")/../..")
 PAGE=$REPOSITORY/docs/$(basename "$0" .sh).md
 [[ $(basename "$0") != readme.sh ]] || PAGE=$REPOSITORY/README.md
+[[ $(basename "$0") != drill.sh ]] || PAGE=$REPOSITORY/docs/clusters.md
 
 fail() {
   echo "${PAGE#"$REPOSITORY"/}: $*" >&2

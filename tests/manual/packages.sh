@@ -4,4 +4,4 @@
 # shellcheck source=tests/manual/lib.sh
 source "$(dirname "$0")/lib.sh"
 
-elsewhere 'cargo xtask package' 'the gate and the nightly run build the packages'
+elsewhere 'cargo xtask package' 'CI and the release check build the packages'

@@ -14,7 +14,7 @@ cargo() {
   esac
 }
 
-elsewhere 'cargo install' 'cargo xtask nightly install'
+elsewhere 'cargo install' 'cargo xtask release-check cargo-install'
 elsewhere 'cargo test' 'cargo xtask ci'
 
 block 'cargo run --release' 2>log &

@@ -24,6 +24,18 @@ on() {
 
 at() { ferroctl --endpoints="https://10.0.0.$1:2379" "${@:2}"; }
 
+# lose HOST...: kills these members, and deletes their data.
+lose() {
+  local host
+  for host; do kill -KILL "$(<"$SCRATCH/machines/$host/pid")"; done
+  for host; do
+    on "$host"
+    systemctl stop ferrod
+    rm -r /var/lib/ferrod/member
+  done
+  on 1
+}
+
 # configure HOST [SETTING...]: steps 2 and 3, with more lines in /etc/default/ferrod.
 configure() {
   on "$1"

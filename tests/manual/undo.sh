@@ -78,7 +78,7 @@ refuses --generation ferroctl undo --prefix /app/ --from file:///var/backups/fer
 agree '--generation 1' >shown
 prints '3 to restore, 0 to revert, 1 to delete' cat shown
 
-suite='cargo xtask users kubernetes-backup'
+suite='cargo xtask e2e users kubernetes-backup'
 elsewhere 'NAMESPACE=shop' "$suite"
 elsewhere 'mv /etc/kubernetes/manifests/' "$suite"
 elsewhere 'kubectl api-resources' "$suite"

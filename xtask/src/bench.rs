@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use crate::install::{self, Tool};
+use crate::install;
 use crate::{package, shell};
 
 /// Passes `args` on to the benchmark.
@@ -15,16 +15,16 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
         shell::run(&mut build(root, package))?;
     }
     if args.iter().any(|a| a == "--packaged") {
-        package::build_programs(root)?;
+        package::build_programs(root, &shell::target(root).join("packages/programs"))?;
     }
     let needs_etcd = !args.iter().any(|a| {
         a.starts_with("--peer") || matches!(a.as_str(), "--packaged" | "--help" | "--list")
     });
     if needs_etcd {
-        install::ensure(root, Tool::Etcd)?;
+        install::ensure(root, "etcd")?;
     }
     if args.iter().any(|a| a.ends_with("seaweedfs")) {
-        install::ensure(root, Tool::Seaweedfs)?;
+        install::ensure(root, "seaweedfs")?;
     }
     let programs = shell::target(root).join("release");
     let given = |variable, program| {
@@ -39,7 +39,7 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
 
 /// Builds the program of a package as `cargo run --release` does. In a build of several packages,
 /// each would get the features that the others need.
-pub(crate) fn build(root: &Path, package: &str) -> Command {
+fn build(root: &Path, package: &str) -> Command {
     let mut build = shell::cargo(root);
     build.args(["build", "--release", "--package", package]);
     build

@@ -19,6 +19,14 @@ use crate::shell;
 /// Folders of a profile that contain a file or folder for each compiled unit.
 const PARTS: [&str; 3] = ["deps", "build", ".fingerprint"];
 
+/// The folder for all that outlives a clone: compiled crates, tools, and results of release checks.
+pub(crate) fn folder(root: &Path) -> PathBuf {
+    let given = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
+    let home = || Some(std::env::home_dir()?.join(".cache"));
+    let base = given.filter(|path| path.is_absolute()).or_else(home);
+    base.unwrap_or_else(|| shell::target(root)).join("ferrod")
+}
+
 /// The cached files, and the folder where cargo uses them.
 #[derive(Debug)]
 pub(crate) struct Cache {
@@ -29,16 +37,9 @@ pub(crate) struct Cache {
 }
 
 impl Cache {
-    /// Returns `None` if the user has no cache folder.
-    ///
     /// # Errors
     /// If cargo or the compiler cannot be run.
-    pub(crate) fn find(root: &Path) -> Result<Option<Cache>> {
-        let base = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
-        let home = || Some(PathBuf::from(std::env::var_os("HOME")?).join(".cache"));
-        let Some(base) = base.or_else(home) else {
-            return Ok(None);
-        };
+    pub(crate) fn find(root: &Path) -> Result<Cache> {
         let mut hasher = DefaultHasher::new();
         std::fs::read(root.join("Cargo.lock"))?.hash(&mut hasher);
         std::fs::read(root.join("Cargo.toml"))?.hash(&mut hasher);
@@ -56,14 +57,14 @@ impl Cache {
             .members()
             .flat_map(|package| package.crate_names())
             .collect();
-        let kept = base
-            .join("ferrod")
+        let kept = folder(root)
+            .join("crates")
             .join(format!("{:016x}", hasher.finish()));
-        Ok(Some(Cache {
+        Ok(Cache {
             kept,
             profile: shell::target(root).join("debug"),
             own,
-        }))
+        })
     }
 
     /// Puts the cached files into the `target` of a fresh clone. Returns whether there were any.
@@ -74,7 +75,7 @@ impl Cache {
     /// # Errors
     /// If a file cannot be linked or copied.
     pub(crate) fn restore(&self) -> Result<bool> {
-        if self.profile.join("e2e").exists() || !self.kept.exists() {
+        if self.profile.join("ferrod").exists() || !self.kept.exists() {
             return Ok(false);
         }
         for part in PARTS {

@@ -5,9 +5,9 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use crate::install::{self, Tool};
+use crate::install;
 use crate::metadata::Metadata;
-use crate::{deps, shell, tidy};
+use crate::{deps, e2e, shell, tidy};
 
 /// Runs the rules, the lints, and the unit tests of the crates that were changed by the last commit
 /// or since.
@@ -38,7 +38,7 @@ pub(crate) fn rules(root: &Path) -> Result<()> {
 }
 
 fn shellcheck(root: &Path) -> Result<()> {
-    let mut check = Command::new(install::program(root, Tool::Shellcheck, "shellcheck")?);
+    let mut check = Command::new(install::program(root, "shellcheck", "shellcheck")?);
     check.current_dir(root).arg("--external-sources");
     for script in std::fs::read_dir(root.join("tests/manual"))? {
         check.arg(script?.path());
@@ -49,15 +49,8 @@ fn shellcheck(root: &Path) -> Result<()> {
 /// Clippy for the whole workspace.
 pub(crate) fn clippy(root: &Path) -> Command {
     let mut clippy = shell::cargo(root);
-    clippy.args([
-        "clippy",
-        "--quiet",
-        "--workspace",
-        "--all-targets",
-        "--",
-        "-D",
-        "warnings",
-    ]);
+    clippy.args(["clippy", "--quiet"]).args(e2e::EVERYTHING);
+    clippy.args(["--", "-D", "warnings"]);
     clippy
 }
 

@@ -42,7 +42,7 @@ pub(crate) fn run(root: &Path, alone: Alone) -> Result<()> {
     let mut faults = arrows::faults(&metadata);
     faults.extend(ferroctl_faults(root)?);
     faults.extend(built_twice(root)?);
-    faults.extend(circle_faults(&metadata)?);
+    faults.extend(source_faults(&metadata)?);
     for fault in &faults {
         eprintln!("deps: {fault}");
     }
@@ -63,12 +63,19 @@ pub(crate) fn run(root: &Path, alone: Alone) -> Result<()> {
         .try_for_each(|package| build_alone(root, package))
 }
 
-/// Circles of modules in any package.
-fn circle_faults(metadata: &Metadata) -> Result<Vec<String>> {
+/// Circles of modules in any package, and unit tests that nothing runs.
+fn source_faults(metadata: &Metadata) -> Result<Vec<String>> {
     let mut faults = Vec::new();
     for package in metadata.members() {
         let name = package.short_name();
-        let files = sources::read(&Path::new(&package.manifest_path).with_file_name("src"))?;
+        let src = Path::new(&package.manifest_path).with_file_name("src");
+        let files = sources::read(&src)?;
+        let mut targets = package.targets.iter();
+        if !targets.any(|target| target.test && target.src_path.starts_with(&src))
+            && files.iter().any(|file| file.text.contains("#[cfg(test)]"))
+        {
+            faults.push(format!("{name} has unit tests, and `test = false`"));
+        }
         for circle in modules::circles(&files).with_context(|| name.to_owned())? {
             faults.push(format!(
                 "{name} has a circle of modules: {}",

@@ -27,14 +27,18 @@ const PROGRAMS: [(&str, &str); 5] = [
 /// # Errors
 /// If a step fails, or a program does not start. [`NotRun`](crate::not_run::NotRun) if no Debian
 /// root can be made here.
-pub(crate) fn run(root: &Path, dockerfile: &Path) -> Result<()> {
+pub(crate) fn run(root: &Path, dockerfile: &Path, variables: &[(&str, &str)]) -> Result<()> {
     let stage = Stage::read(&std::fs::read_to_string(root.join(dockerfile))?)?;
     let folder = shell::target(root).join("dockerfile");
     let debian = DebianRoot::create(&folder, &stage.release)?;
     let mut working_dir = "/";
     for step in &stage.steps {
         match step {
-            Step::Run(line) => shell::run(&mut debian.shell(working_dir, line))?,
+            Step::Run(line) => shell::run(
+                debian
+                    .shell(working_dir, line)
+                    .envs(variables.iter().copied()),
+            )?,
             Step::WorkingDir(path) => {
                 std::fs::create_dir_all(debian.path(path))?;
                 working_dir = path;

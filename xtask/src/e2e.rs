@@ -1,32 +1,71 @@
 //! `cargo xtask e2e`: compiles the workspace, and runs suites of the program `e2e` in `tests/`.
 
-use std::path::Path;
-use std::process::Command;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 
 use anyhow::Result;
+use serde_json::Value;
 
-use crate::{install, shell};
+use crate::{install, shell, suites};
+
+/// Cargo reuses compiled crates only between commands that select the same packages and kinds of
+/// targets, so every suite uses these.
+pub(crate) const EVERYTHING: [&str; 3] = [
+    "--workspace",
+    "--all-targets",
+    "--features=ferrod-tests/suites",
+];
 
 /// Runs the program with `args`. Without arguments it lists the suites.
 pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
-    shell::run(&mut build(root))?;
-    // If a tool cannot be installed, the suites that need it report that.
-    if let Err(error) = install::run(root, &[]) {
-        eprintln!("warning: {error:#}");
+    let mut program = program(root, "e2e")?;
+    for tool in suites::tools_for(&[&["e2e".to_owned()], args].concat())? {
+        // These arguments may not need it; otherwise the suite says that it is missing.
+        if let Err(error) = install::ensure(root, &tool) {
+            eprintln!("warning: {error:#}");
+        }
     }
-    shell::run(program(root).args(args))
+    shell::run(program.args(args))
 }
 
-/// Compiles all programs and tests at once. Cargo reuses compiled crates only between commands that
-/// select the same packages and kinds of targets, so every suite uses this one.
-pub(crate) fn build(root: &Path) -> Command {
+/// A program of the workspace. It is compiled first, unless this is a suite of a run that has done so.
+pub(crate) fn program(root: &Path, name: &str) -> Result<Command> {
+    if !std::env::current_exe()?.starts_with(folder(root)) {
+        compile(root)?;
+    }
+    Ok(Command::new(folder(root).join(name)))
+}
+
+/// Compiles everything, and puts the programs and the tests of `tests/e2e` into [`folder`].
+pub(crate) fn compile(root: &Path) -> Result<()> {
     let mut build = shell::cargo(root);
-    build.args(["build", "--quiet", "--workspace", "--all-targets"]);
-    build
+    build.args(["build", "--message-format=json-render-diagnostics"]);
+    for line in shell::output(build.args(EVERYTHING).stderr(Stdio::inherit()))?.lines() {
+        let unit: Value = serde_json::from_str(line)?;
+        let is_wanted = match unit["profile"]["test"] == true {
+            true => unit["features"][0] == "suites",
+            false => unit["target"]["kind"][0] == "bin" && unit["target"]["name"] != "xtask",
+        };
+        let program = unit["executable"].as_str().filter(|_| is_wanted);
+        if let Some((program, name)) = program.zip(unit["target"]["name"].as_str()) {
+            provide(root, program.as_ref(), name)?;
+        }
+    }
+    Ok(())
 }
 
-/// The program with the suites. It expects the server and the client in its own folder, unless
-/// `FERROD_BIN` and `FERROCTL_BIN` name others.
-pub(crate) fn program(root: &Path) -> Command {
-    Command::new(shell::target(root).join("debug/e2e"))
+/// Where suites find their programs without waiting for cargo, which never replaces them there.
+pub(crate) fn folder(root: &Path) -> PathBuf {
+    shell::target(root).join("suites")
+}
+
+/// Gives a program a name in [`folder`].
+pub(crate) fn provide(root: &Path, program: &Path, name: &str) -> Result<()> {
+    std::fs::create_dir_all(folder(root))?;
+    let scratch = tempfile::tempdir_in(folder(root))?;
+    std::fs::hard_link(program, scratch.path().join(name))?;
+    Ok(std::fs::rename(
+        scratch.path().join(name),
+        folder(root).join(name),
+    )?)
 }

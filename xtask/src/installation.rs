@@ -1,10 +1,12 @@
 //! `cargo xtask installation`: uses the last commit as a stranger would, by a git URL.
 
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::Result;
 
-use crate::install::{self, Tool};
+use crate::deps::UNPUBLISHED;
+use crate::install;
 use crate::{first_put, shell};
 
 /// What is tried.
@@ -14,7 +16,15 @@ pub(crate) enum Way {
     Programs,
     /// A program outside of the workspace serves etcd's API by `ferrod-grpc`, for the real etcdctl
     Library,
+    /// Each crate compiles from what `cargo publish` would upload
+    Crates,
 }
+
+/// Variables with which a release build shows the same faults of a recipe, much sooner.
+pub(crate) const UNOPTIMISED: [(&str, &str); 2] = [
+    ("CARGO_PROFILE_RELEASE_OPT_LEVEL", "0"),
+    ("CARGO_PROFILE_RELEASE_LTO", "off"),
+];
 
 const MANIFEST: &str = r#"[package]
 name = "tickets"
@@ -34,19 +44,36 @@ tonic-prost = "0.14"
 tower = { version = "0.5", features = ["util"] }
 
 [profile.dev]
-debug = false
 panic = "abort"
 "#;
+
+/// Cargo for packages outside of the workspace, which share what they compile.
+pub(crate) fn cargo_outside(root: &Path, package: &Path) -> Command {
+    let mut cargo = shell::cargo(package);
+    cargo.env("CARGO_TARGET_DIR", shell::target(root).join("outside"));
+    cargo.envs([
+        ("CARGO_PROFILE_DEV_DEBUG", "false"),
+        ("CARGO_INCREMENTAL", "0"),
+    ]);
+    cargo
+}
 
 /// Tries one way.
 ///
 /// # Errors
 /// If the result cannot be built, or does not serve a put.
-pub(crate) fn run(root: &Path, way: Way) -> Result<()> {
+pub(crate) fn run(root: &Path, way: Way, variables: &[(&str, &str)]) -> Result<()> {
     let url = format!("file://{}", root.display());
     let folder = tempfile::tempdir()?;
-    let mut cargo = shell::cargo(folder.path());
+    let mut cargo = cargo_outside(root, folder.path());
+    cargo.envs(variables.iter().copied());
     match way {
+        Way::Crates => {
+            cargo
+                .current_dir(root)
+                .args(["package", "--workspace", "--allow-dirty"]);
+            shell::run(cargo.args(UNPUBLISHED.map(|name| format!("--exclude={name}"))))
+        }
         Way::Programs => {
             // In a folder that was kept, cargo would reuse our crates from an earlier commit.
             let target = tempfile::tempdir_in(shell::target(root))?;
@@ -67,12 +94,10 @@ pub(crate) fn run(root: &Path, way: Way) -> Result<()> {
             let example = root.join("crates/grpc/examples/tickets.rs");
             std::fs::copy(example, folder.path().join("src/main.rs"))?;
             // Without an argument, it calls its own service.
-            let target = shell::target(root).join("outside");
-            shell::run(cargo.arg("run").env("CARGO_TARGET_DIR", &target))?;
-            install::ensure(root, Tool::Etcd)?;
-            let etcdctl = install::folder(root, Tool::Etcd).join("etcdctl");
+            shell::run(cargo.arg("run"))?;
+            let etcdctl = install::ensure(root, "etcd")?.join("etcdctl");
             first_put::serve_with(
-                &target.join("debug/tickets"),
+                &shell::target(root).join("outside/debug/tickets"),
                 &["127.0.0.1:2379"],
                 &etcdctl,
                 None,

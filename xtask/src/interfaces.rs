@@ -14,7 +14,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::deps::UNPUBLISHED;
-use crate::install::{self, Tool};
+use crate::install;
 use crate::metadata::Metadata;
 use crate::{released, shell};
 
@@ -31,22 +31,17 @@ const RUSTDOC_FLAGS: &str = "-Zunstable-options --output-format=json --document-
 /// If a program for `commit` may not compile any more, or an exception is not needed.
 pub(crate) fn run(root: &Path, commit: &str, names: &[String]) -> Result<()> {
     let folder = shell::target(root).join("interfaces");
-    let source = folder.join("source");
-    released::unpack(root, commit, &source)?;
-    install::ensure(root, Tool::SemverChecks)?;
-    let program = install::folder(root, Tool::SemverChecks).join("bin/cargo-semver-checks");
+    let program = install::ensure(root, "semver-checks")?.join("bin/cargo-semver-checks");
     let current = libraries(root)?;
     if let Some(name) = names.iter().find(|name| !current.contains(name)) {
         bail!("there is no crate {name}");
     }
-    let mut compared = libraries(&source)?;
+    let (old, mut compared) = describe_release(root, commit)?;
     compared.retain(|name| names.is_empty() || names.contains(name));
     let names = &compared;
     if names.is_empty() {
         return Ok(());
     }
-    // Cargo would take the crates of one workspace for those of the other in a shared folder.
-    let old = describe(&source, &folder.join(commit), names)?;
     // An item may have moved to any crate.
     let new = describe(root, &folder.join("current"), &current)?;
     let mut breaks = BTreeSet::new();
@@ -58,14 +53,15 @@ pub(crate) fn run(root: &Path, commit: &str, names: &[String]) -> Result<()> {
     }
     let exceptions = std::fs::read_to_string(root.join(EXCEPTIONS))?;
     let mut exceptions = report::exceptions(&exceptions).context(EXCEPTIONS)?;
-    // The newest release has all of these changes itself.
-    if commit == released::NEWEST {
+    // Later releases have all of these changes themselves.
+    let [(_, beta), later @ ..] = released::RELEASES;
+    if later.iter().any(|(_, release)| commit == *release) {
         exceptions.clear();
     }
     let new_breaks = breaks.difference(&exceptions);
     let mut faults: Vec<String> = new_breaks.map(|line| format!("broken: {line}")).collect();
     // A later commit has some of the breaks itself.
-    if commit == released::COMMIT {
+    if commit == beta {
         let is_compared = |line: &&String| names.iter().any(|n| line.starts_with(&format!("{n}:")));
         let unused = exceptions.difference(&breaks).filter(is_compared);
         faults.extend(unused.map(|line| format!("needless in {EXCEPTIONS}: {line}")));
@@ -74,6 +70,26 @@ pub(crate) fn run(root: &Path, commit: &str, names: &[String]) -> Result<()> {
     let (crates, known) = (names.len(), breaks.len());
     println!("interfaces: {crates} crates are as in {commit}, with {known} exceptions");
     Ok(())
+}
+
+/// The folder with the descriptions of a release, which is kept, and the names of its libraries.
+fn describe_release(root: &Path, commit: &str) -> Result<(PathBuf, Vec<String>)> {
+    let commit = released::git(root, &["rev-parse", "--verify", commit]).unwrap_or(commit.into());
+    let kept = install::folder(root)?.join(format!("interface-{}", commit.trim()));
+    let version = shell::output(shell::command("rustdoc", root).arg("--version"))?;
+    install::once(&kept, &version, |kept, _| {
+        let folder = shell::target(root).join("interfaces");
+        let source = folder.join("source");
+        released::unpack(root, commit.trim(), &source)?;
+        let names = libraries(&source)?;
+        let described = describe(&source, &folder.join("released"), &names)?;
+        for file in names.iter().map(|name| format!("ferrod_{name}.json")) {
+            std::fs::copy(described.join(&file), kept.join(&file))?;
+        }
+        Ok(std::fs::write(kept.join("names"), names.join("\n"))?)
+    })?;
+    let names = std::fs::read_to_string(kept.join("names"))?;
+    Ok((kept, names.lines().map(str::to_owned).collect()))
 }
 
 /// The short names of the libraries in a workspace.

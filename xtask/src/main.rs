@@ -3,7 +3,6 @@
 mod bench;
 mod cache;
 mod check;
-mod ci;
 mod cluster;
 mod codegen;
 mod deps;
@@ -17,7 +16,8 @@ mod installation;
 mod interfaces;
 mod links;
 mod metadata;
-mod nightly;
+#[path = "../../tests/harness/src/not_run.rs"]
+#[expect(unreachable_pub, reason = "the harness exports it")]
 mod not_run;
 mod package;
 mod released;
@@ -25,7 +25,6 @@ mod shell;
 mod sim;
 mod suites;
 mod tidy;
-mod users;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -43,16 +42,22 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// The tests that each change must pass, within 35 minutes
-    Ci,
-    /// All tests at length, in parts of up to an hour
+    /// The suites that each change must pass
+    Ci(suites::Options),
+    /// Every kind of test on this commit and its packaged programs; goes on where it was interrupted
+    ReleaseCheck(suites::Options),
+    /// The long suites, again and again with new seeds
     Nightly {
-        /// The parts to run; all if none is given
-        parts: Vec<String>,
-        /// Only print the parts and their suites
-        #[arg(long, conflicts_with = "parts")]
-        list: bool,
+        #[command(flatten)]
+        options: suites::Options,
+        /// When it ends
+        #[arg(long, default_value_t = 720)]
+        minutes: u32,
     },
+    /// Compiles all tests, and puts the programs of the suites into `target/suites`
+    Compile,
+    /// Lints the workspace, with the suites
+    Clippy,
     /// Quick checks while you work: rules, lints, and unit tests of changed crates
     Check,
     /// Checks that need no compiler: format, dependencies between crates, links
@@ -75,22 +80,19 @@ enum Command {
         /// The crates, such as `wal`; all if none is given
         names: Vec<String>,
         /// The commits of the releases
-        #[arg(long, default_values = [released::NEWEST, released::COMMIT])]
+        #[arg(long, default_values = released::RELEASES.map(|(_, commit)| commit))]
         against: Vec<String>,
     },
-    /// Runs a fuzz target; needs a nightly compiler
-    Fuzz {
-        /// A target in `fuzz/fuzz_targets`; without one, all are only compiled
-        target: Option<String>,
-        /// How long it runs
-        #[arg(long, default_value_t = 10)]
-        minutes: u64,
-    },
+    /// Runs the fuzz targets on their committed inputs, or looks for new ones
+    Fuzz(fuzz::Options),
     /// Executes the commands of the Dockerfile in a fresh Debian root; needs root and debootstrap
     Dockerfile {
         /// The file, from the root of the repository
         #[arg(default_value = "deploy/Dockerfile")]
         file: std::path::PathBuf,
+        /// Compile without optimisations
+        #[arg(long)]
+        unoptimised: bool,
     },
     /// Checks that no fixture of a release and no line of its list was changed or removed
     Records,
@@ -131,11 +133,10 @@ enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         args: Vec<String>,
     },
-    /// Installs real software that keeps its data in etcd, and runs it on a cluster of ferrod while
-    /// the leader is killed
-    Users {
-        /// The software, such as `kubernetes`; all if none is given
-        names: Vec<String>,
+    /// Builds only the programs of the packages
+    Programs {
+        /// Where to write them
+        folder: std::path::PathBuf,
     },
     /// Builds packages for users in `target/packages`, and checks them
     Package {
@@ -150,6 +151,9 @@ enum Command {
     Installation {
         /// What to try
         way: installation::Way,
+        /// Compile without optimisations
+        #[arg(long)]
+        unoptimised: bool,
     },
     /// Starts or stops a cluster of three members on this machine
     Cluster {
@@ -157,35 +161,32 @@ enum Command {
         #[command(subcommand)]
         action: cluster::Action,
     },
-    /// Installs the tools for the end-to-end tests into `target/tools`
+    /// Installs tools; the suites do that themselves
     Install {
-        /// The tools to install; all if none is given
-        names: Vec<install::Tool>,
+        /// The tools, as `xtask/suites.txt` names them
+        #[arg(required = true)]
+        names: Vec<String>,
     },
 }
 
 fn main() -> ExitCode {
-    match run(Cli::parse().command) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("xtask: {error:#}");
-            if error.is::<not_run::NotRun>() {
-                ExitCode::from(not_run::EXIT_CODE)
-            } else {
-                ExitCode::FAILURE
-            }
-        }
-    }
+    not_run::exit_code(run(Cli::parse().command))
 }
 
 fn run(command: Command) -> Result<()> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()
         .expect("xtask lies in the workspace");
+    let profile = |unoptimised| match unoptimised {
+        true => &installation::UNOPTIMISED[..],
+        false => &[],
+    };
     match command {
-        Command::Ci => ci::run(root),
-        Command::Nightly { list: true, .. } => nightly::list(root),
-        Command::Nightly { parts, .. } => nightly::run(root, &parts),
+        Command::Ci(options) => suites::ci(root, options),
+        Command::ReleaseCheck(options) => suites::release_check(root, &options),
+        Command::Nightly { options, minutes } => suites::nightly(root, &options, minutes),
+        Command::Compile => e2e::compile(root),
+        Command::Clippy => shell::run(&mut check::clippy(root)),
         Command::Check => check::run(root),
         Command::Rules => check::rules(root),
         Command::Codegen => codegen::run(root),
@@ -201,25 +202,29 @@ fn run(command: Command) -> Result<()> {
         Command::Interfaces { names, against } => against
             .iter()
             .try_for_each(|commit| interfaces::run(root, commit, &names)),
-        Command::Fuzz { target, minutes } => fuzz::run(root, target.as_deref(), minutes),
-        Command::Dockerfile { file } => dockerfile::run(root, &file),
+        Command::Fuzz(options) => fuzz::run(root, &options),
+        Command::Dockerfile { file, unoptimised } => {
+            dockerfile::run(root, &file, profile(unoptimised))
+        }
         Command::Records => released::check_records(root),
         Command::Tidy => tidy::run(root),
         Command::E2e { args } => e2e::run(root, &args),
-        Command::Certs { folder } => {
-            shell::run(&mut e2e::build(root))?;
-            shell::run(e2e::program(root).args(["tls", "--write"]).arg(folder))
-        }
-        Command::Fill { args } => {
-            shell::run(&mut e2e::build(root))?;
-            shell::run(e2e::program(root).arg("fill").args(args))
-        }
+        Command::Certs { folder } => shell::run(
+            e2e::program(root, "e2e")?
+                .args(["tls", "--write"])
+                .arg(folder),
+        ),
+        Command::Fill { args } => shell::run(e2e::program(root, "e2e")?.arg("fill").args(args)),
         Command::Bench { args } => bench::run(root, &args),
         Command::Sim { args } => sim::run(root, &args),
-        Command::Users { names } => users::run(root, &names),
+        Command::Programs { folder } => package::build_programs(root, &folder),
         Command::Package { kinds, programs } => package::run(root, &kinds, programs.as_deref()),
-        Command::Installation { way } => installation::run(root, way),
+        Command::Installation { way, unoptimised } => {
+            installation::run(root, way, profile(unoptimised))
+        }
         Command::Cluster { action } => cluster::run(root, action),
-        Command::Install { names } => install::run(root, &names),
+        Command::Install { names } => names
+            .iter()
+            .try_for_each(|tool| install::ensure(root, tool).map(drop)),
     }
 }

@@ -29,6 +29,9 @@ pub(crate) struct Package {
 #[derive(Debug, Deserialize)]
 pub(crate) struct Target {
     pub(crate) name: String,
+    /// Whether `cargo test` runs its tests.
+    pub(crate) test: bool,
+    pub(crate) src_path: std::path::PathBuf,
 }
 
 impl Package {

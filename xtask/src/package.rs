@@ -13,11 +13,11 @@ mod monitoring;
 mod profile;
 mod programs;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Result;
 
-use crate::shell;
+use crate::shell::{self, empty_folder};
 use programs::Programs;
 
 /// What can be built.
@@ -43,7 +43,7 @@ pub(crate) fn run(root: &Path, kinds: &[Kind], ready: Option<&Path>) -> Result<(
     std::fs::create_dir_all(&folder)?;
     // Each preparation trains and builds the server anew.
     let needs_programs = kinds.iter().any(|kind| *kind != Kind::Chart);
-    let prepared = needs_programs.then(|| Programs::prepare(root, &folder, ready));
+    let prepared = needs_programs.then(|| Programs::prepare(root, &folder.join("programs"), ready));
     let prepared = prepared.transpose()?;
     let programs = || prepared.as_ref().expect("only the chart needs none");
     for kind in kinds {
@@ -58,9 +58,9 @@ pub(crate) fn run(root: &Path, kinds: &[Kind], ready: Option<&Path>) -> Result<(
     Ok(())
 }
 
-/// Builds only the programs of the packages, in `target/packages/programs`.
-pub(crate) fn build_programs(root: &Path) -> Result<()> {
-    Programs::prepare(root, &shell::target(root).join("packages"), None).map(drop)
+/// Builds only the programs of the packages, in `folder`.
+pub(crate) fn build_programs(root: &Path, folder: &Path) -> Result<()> {
+    Programs::prepare(root, folder, None).map(drop)
 }
 
 /// The time of the last commit in seconds, so that the same source gives the same files. Zero
@@ -70,13 +70,4 @@ fn source_time(root: &Path) -> u64 {
     git.current_dir(root).args(["log", "-1", "--format=%ct"]);
     let time = shell::output(&mut git).ok();
     time.and_then(|time| time.trim().parse().ok()).unwrap_or(0)
-}
-
-/// An empty folder for the files of a package.
-fn empty_folder(folder: PathBuf) -> Result<PathBuf> {
-    if folder.exists() {
-        std::fs::remove_dir_all(&folder)?;
-    }
-    std::fs::create_dir_all(&folder)?;
-    Ok(folder)
 }

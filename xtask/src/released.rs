@@ -10,10 +10,12 @@ use anyhow::{Context, Result, ensure};
 use crate::not_run::NotRun;
 use crate::shell;
 
-/// The last release that knows no cluster levels.
-pub(crate) const COMMIT: &str = "3d8b71d2";
-/// The last row of the table in `docs/upgrading.md` that has a commit.
-pub(crate) const NEWEST: &str = "868b87c5";
+/// The releases that have stored data, the oldest first: the name of each as a tool, and its commit.
+pub(crate) const RELEASES: [(&str, &str); 3] = [
+    ("ferrod-beta", "3d8b71d2"),
+    ("ferrod-0.1.0", "868b87c5"),
+    ("ferrod-0.1.1", "a76fa7b2"),
+];
 
 /// The fixtures, which never change, and the list, which only grows.
 const RECORDS: &str = "tests/released";
@@ -32,10 +34,10 @@ pub(crate) fn unpack(root: &Path, commit: &str, folder: &Path) -> Result<()> {
         .args(["archive", commit])
         .output()?;
     ensure!(archive.status.success(), "git cannot pack {commit}");
-    if folder.exists() {
-        std::fs::remove_dir_all(folder)?;
-    }
-    Ok(tar::Archive::new(&archive.stdout[..]).unpack(folder)?)
+    let mut files = tar::Archive::new(&archive.stdout[..]);
+    // With their old times, cargo would take them for those of the release that it has built last.
+    files.set_preserve_mtime(false);
+    Ok(files.unpack(shell::empty_folder(folder.to_owned())?)?)
 }
 
 /// `cargo xtask records`. Without this check, a test of the promises could be passed by editing
@@ -79,7 +81,7 @@ fn lost_records(root: &Path) -> Result<Vec<String>> {
     Ok(lost)
 }
 
-fn git(root: &Path, args: &[&str]) -> Result<String> {
+pub(crate) fn git(root: &Path, args: &[&str]) -> Result<String> {
     shell::output(Command::new("git").current_dir(root).args(args))
 }
 
@@ -135,7 +137,11 @@ mod tests {
     fn only_a_commit_in_the_history_is_unpacked() {
         let folder = repository();
         let (root, source) = (folder.path(), folder.path().join("source"));
-        assert!(unpack(root, COMMIT, &source).unwrap_err().is::<NotRun>());
+        assert!(
+            unpack(root, "3d8b71d2", &source)
+                .unwrap_err()
+                .is::<NotRun>()
+        );
         write(root, FIXTURE, "not committed");
         unpack(root, "HEAD", &source).unwrap();
         assert_eq!(std::fs::read(source.join(FIXTURE)).unwrap(), b"rows");

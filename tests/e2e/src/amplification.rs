@@ -12,7 +12,7 @@ mod greedy;
 mod requests;
 mod unread;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::users::{Admin, log_in};
@@ -40,9 +40,6 @@ pub struct Options {
     /// Also compares the processor time of the two sizes
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set)]
     pub time: bool,
-    /// The server to test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
 }
 
 impl Options {
@@ -56,26 +53,29 @@ impl Options {
 /// # Errors
 /// With everything that costs too much.
 pub fn run(options: &Options) -> Result<()> {
-    let program = Program::under_test(options.subject.as_deref())?;
-    let mut ends = vec![large_requests(options).map(drop)];
+    let program = Program::ferrod()?;
+    let mut ends = vec![large_requests(options)];
     for kind in Unread::ALL {
         if options.wants(&format!("unread {kind:?}")) {
-            ends.push(unread_responses(program.clone(), kind));
+            ends.push(unread_responses(program.clone(), kind).map(|()| 1));
         }
     }
     if options.wants("compressed") {
-        ends.push(compressed_requests(program.clone()));
+        ends.push(compressed_requests(program.clone()).map(|()| 1));
     }
     if options.wants("unfinished") {
-        ends.push(unfinished_requests(program));
+        ends.push(unfinished_requests(program).map(|()| 1));
     }
-    ends.push(greedy_clients(options).map(drop));
+    ends.push(greedy_clients(options));
+    let count: usize = ends.iter().flatten().sum();
     let faults: Vec<String> = ends
         .into_iter()
         .filter_map(Result::err)
         .map(|error| format!("{error:#}"))
         .collect();
     ensure!(faults.is_empty(), "{}", faults.join("\n"));
+    ensure!(count > 0, "no request has such a name");
+    println!("{count} passed, 0 failed");
     Ok(())
 }
 
@@ -86,7 +86,7 @@ pub fn run(options: &Options) -> Result<()> {
 pub fn large_requests(options: &Options) -> Result<usize> {
     run_test(async |folder| {
         let audit_log = folder.join("audit.log");
-        let member = Setup::new(talkative(options, &audit_log)?, folder)?.start()?;
+        let member = Setup::new(talkative(&audit_log)?, folder)?.start()?;
         let client = Client::connect(&member.setup().endpoint()).await?;
         let admin = Admin::enable(client.clone()).await?;
         admin
@@ -138,8 +138,8 @@ pub fn large_requests(options: &Options) -> Result<usize> {
     })
 }
 
-fn talkative(options: &Options, audit_log: &Path) -> Result<Program> {
-    Ok(Program::under_test(options.subject.as_deref())?
+fn talkative(audit_log: &Path) -> Result<Program> {
+    Ok(Program::ferrod()?
         .flag("--bcrypt-cost=4")
         .flag("--auth-token-ttl=3600")
         .flag("--host-whitelist=127.0.0.1")

@@ -9,7 +9,7 @@ mod read;
 mod schedule;
 mod slow_client;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::binaries;
@@ -33,14 +33,11 @@ pub struct Options {
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
     /// How many seeds, each on fresh data; etcdctl and ferroctl take turns
-    #[arg(long, default_value_t = 2)]
+    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
     /// Random requests before each backup
     #[arg(long, default_value_t = 2000)]
     pub requests: usize,
-    /// The server to test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
 }
 
 /// What `etcdutl snapshot status --write-out=json` prints.
@@ -79,7 +76,7 @@ pub fn run(options: &Options) -> Result<()> {
 }
 
 async fn run_seed(options: &Options, seed: u64, saver: &Path) -> Result<String> {
-    let ferrod = Program::under_test(options.subject.as_deref())?;
+    let ferrod = Program::ferrod()?;
     let folder = tempfile::tempdir()?;
     let source = Setup::new(ferrod.clone(), &folder.path().join("source"))?.start()?;
     let client = Client::connect(&source.setup().endpoint()).await?;

@@ -6,33 +6,22 @@ mod full_leader;
 pub(crate) mod operator;
 mod peer;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use ferrod_harness::{Client, Member, Program, Setup};
+use ferrod_harness::{Cases, Client, Member, Program, Setup};
 
 /// Options of the suite.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Options {
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
     /// Only checks whose name contains one of these
     #[arg(long, value_delimiter = ',')]
     pub only: Vec<String>,
 }
 
-/// How a check ended, if not by a fault.
-#[derive(Debug)]
-enum Ended {
-    Passed,
-    /// This machine cannot do it, for this reason.
-    Skipped(String),
-}
-
 /// A name and a check on a server of its own.
-type Check = (&'static str, fn(&Ground) -> Result<Ended>);
+type Check = (&'static str, fn(&Ground) -> Result<()>);
 
 const CHECKS: &[Check] = &[
     ("oversize requests", peer::oversize_requests),
@@ -69,37 +58,17 @@ struct Ground {
 
 /// Runs all chosen checks.
 ///
+/// covers: P-A-09, U-03, U-04, U-06
+///
 /// # Errors
 /// When one found a fault.
 pub fn run(options: &Options) -> Result<()> {
-    let program = Program::under_test(options.subject.as_deref())?;
-    let (mut passed, mut failed, mut skipped) = (0, 0, 0);
+    let cases = Cases::only(&options.only);
     for (name, check) in CHECKS {
-        if !options.only.is_empty() && !options.only.iter().any(|word| name.contains(word)) {
-            continue;
-        }
-        let ground = Ground {
-            program: program.clone(),
-            folder: tempfile::tempdir()?,
-        };
-        match check(&ground) {
-            Ok(Ended::Passed) => {
-                passed += 1;
-                println!("bad input: {name}: ok");
-            }
-            Ok(Ended::Skipped(reason)) => {
-                skipped += 1;
-                println!("bad input: {name}: SKIPPED, NOT TESTED HERE: {reason}");
-            }
-            Err(error) => {
-                failed += 1;
-                println!("bad input: {name}: FAILED: {error:#}");
-            }
-        }
+        let (program, folder) = (Program::ferrod()?, tempfile::tempdir()?);
+        cases.run(name, || check(&Ground { program, folder }));
     }
-    println!("bad input: {passed} passed, {failed} failed, {skipped} skipped");
-    ensure!(failed == 0, "{failed} checks failed");
-    Ok(())
+    cases.finish()
 }
 
 impl Ground {

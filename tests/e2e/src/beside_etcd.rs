@@ -1,26 +1,16 @@
 //! etcd that is started on the data of ferrod does no harm.
 
-use std::path::PathBuf;
-
 use anyhow::Result;
 use ferrod_harness::Program;
 
 use crate::upgrade;
 
-/// Options of the suite.
-#[derive(Debug, Clone, Default, clap::Args)]
-pub struct Options {
-    /// The server to test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
-}
-
 /// Starts etcd on ferrod's directory, and on a log with the entry of a level.
 ///
 /// # Errors
 /// If it changes or serves anything that it should not.
-pub fn run(options: &Options) -> Result<()> {
-    let ferrod = Program::under_test(options.subject.as_deref())?;
+pub fn run() -> Result<()> {
+    let ferrod = Program::ferrod()?;
     let etcd = Program::etcd()?;
     upgrade::etcd::on_our_directory(&ferrod, &etcd)?;
     upgrade::etcd::beside_our_data(&ferrod, &etcd)?;

@@ -36,7 +36,7 @@ const SHOWN_FAILURES: usize = 20;
 #[derive(Debug, Clone, Args)]
 pub struct Options {
     /// How many chains, each with a seed of its own
-    #[arg(long, default_value_t = 4000)]
+    #[arg(long, default_value_t = 4000, value_parser = clap::value_parser!(u64).range(1..))]
     pub chains: u64,
     /// The first seed. With `--chains=1`, the certificates are printed
     #[arg(long, default_value_t = 0)]

@@ -4,22 +4,19 @@
 //! `cargo xtask install` installs them. A missing client is an error, because a suite that is
 //! silently skipped proves nothing.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use ferrod_harness::clock::poll;
-use ferrod_harness::{Client, Member, Program, Setup, block_on};
+use ferrod_harness::{Cases, Member, Program, Setup, block_on};
 
 use crate::directories;
 
 /// Options of the suite.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Options {
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
     /// Only clients whose name contains one of these
     #[arg(long, value_delimiter = ',')]
     pub only: Vec<String>,
@@ -57,31 +54,16 @@ const SINCE_3_7: &[&str] = &["test_get_stream", "test_get_stream_chunked"];
 /// # Errors
 /// When a client is missing or finds a fault.
 pub fn run(options: &Options) -> Result<()> {
-    let program = Program::under_test(options.subject.as_deref())?;
-    let (mut passed, mut failed) = (0, 0);
+    let cases = Cases::only(&options.only);
+    let tools = ferrod_harness::binaries::target_dir().join("tools");
     for (name, client) in CLIENTS {
-        if !options.only.is_empty() && !options.only.iter().any(|word| name.contains(word)) {
-            continue;
-        }
-        let folder = tempfile::tempdir()?;
-        let member = Setup::new(program.clone(), folder.path())?.start()?;
-        println!("client {name}:");
-        match client(
-            &ferrod_harness::binaries::target_dir()
-                .join("tools")
-                .join(name),
-            &member,
-        ) {
-            Ok(()) => passed += 1,
-            Err(error) => {
-                failed += 1;
-                println!("client {name} FAILED: {error:#}");
-            }
-        }
+        cases.run(name, || {
+            let folder = tempfile::tempdir()?;
+            let member = Setup::new(Program::ferrod()?, folder.path())?.start()?;
+            client(&tools.join(name), &member)
+        });
     }
-    println!("clients: {passed} passed, {failed} failed");
-    ensure!(failed == 0, "{failed} clients failed");
-    Ok(())
+    cases.finish()
 }
 
 fn go(tools: &Path, member: &Member) -> Result<()> {
@@ -152,27 +134,7 @@ fn etcd_client(tools: &Path, member: &Member) -> Result<()> {
         .flat_map(|name| ["--skip", name])
         .collect();
     test(&later)?;
-    if is_3_7(member)? {
-        let newer: Vec<&str> = ["--ignored", "--exact"]
-            .iter()
-            .chain(SINCE_3_7)
-            .copied()
-            .collect();
-        test(&newer)?;
-    }
-    Ok(())
-}
-
-fn is_3_7(member: &Member) -> Result<bool> {
-    let version = block_on(async {
-        let client = Client::connect(&member.setup().endpoint()).await?;
-        let status = client
-            .maintenance()
-            .status(ferrod_proto::etcdserverpb::StatusRequest {})
-            .await?;
-        anyhow::Ok(status.into_inner().version)
-    })?;
-    Ok(version.starts_with("3.7."))
+    test(&[&["--ignored", "--exact"], SINCE_3_7].concat())
 }
 
 fn port(member: &Member) -> String {

@@ -23,10 +23,10 @@ mod workload;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use clap::ValueEnum;
 use ferrod_harness::check::Request;
-use ferrod_harness::{Client, Endpoints, Load, Program, block_on};
+use ferrod_harness::{Cases, Client, Endpoints, Load, Program, run_alone, run_test};
 
 use foreign::Foreign;
 use scenario::Scenario;
@@ -36,11 +36,17 @@ use workload::SharedKeys;
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// Only these scenarios
-    #[arg(long, value_enum)]
+    /// Only these scenarios. Otherwise all but far-behind-deaths, far-behind-cut and leases-recorded
+    #[arg(long, value_enum, value_delimiter = ',')]
     pub scenario: Vec<Scenario>,
+    /// Leaves out the scenarios that repeat a fault at the other kind of member
+    #[arg(long)]
+    pub quick: bool,
+    /// This process has a network of its own already
+    #[arg(long, hide = true)]
+    pub is_alone: bool,
     /// How often each scenario runs
-    #[arg(long, default_value_t = 1)]
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub rounds: u32,
     /// Chooses the work
     #[arg(long, default_value_t = 1)]
@@ -48,9 +54,6 @@ pub struct Options {
     /// How long trouble lasts, in milliseconds
     #[arg(long, default_value_t = 4000)]
     pub trouble: u64,
-    /// The server under test, built with failpoints; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
     /// How many of the members are real etcds. In rounds with an odd seed, one of them leads at first
     #[arg(long, default_value_t = 0)]
     pub etcds: usize,
@@ -63,106 +66,41 @@ pub struct Options {
     pub export: Option<PathBuf>,
 }
 
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            scenario: Vec::new(),
-            rounds: 1,
-            seed: 1,
-            trouble: 4000,
-            subject: None,
-            etcds: 0,
-            etcd: None,
-            export: None,
-        }
-    }
-}
-
 /// Work before trouble and after it.
 const CALM: Duration = Duration::from_millis(1500);
 
 /// Runs the scenarios and prints a line for each.
 ///
 /// # Errors
-/// The first broken promise; the members' data and logs are kept then.
+/// A broken promise; the members' data and logs are kept then.
 pub fn run(options: &Options) -> Result<()> {
-    if let Err(reason) = network::can_make() {
-        println!(
-            "cluster: NOT RUN: {reason:#}. Nothing was proved about members that lose each other."
-        );
-        return Ok(());
+    if !options.is_alone {
+        return run_alone();
     }
-    let all = Scenario::value_variants().iter().copied();
-    let all = all.filter(|scenario| options.etcds == 0 || scenario.suits_etcd());
-    let (by_default, others): (Vec<_>, Vec<_>) = all.partition(|scenario| scenario.by_default());
-    let scenarios = if options.scenario.is_empty() {
-        for scenario in others {
-            let name = scenario.name();
-            println!("cluster: NOT RUN: {name}; ask for it with --scenario {name}");
-        }
-        by_default
-    } else {
-        options.scenario.clone()
-    };
-    let mut foreign = Foreign::find();
-    let mut total = judge::Summary::default();
-    for round in 0..options.rounds {
+    network::prepare()?;
+    let mut scenarios = options.scenario.clone();
+    if scenarios.is_empty() {
+        scenarios.extend(Scenario::value_variants());
+        scenarios.retain(|it| it.by_default() && (options.etcds == 0 || it.suits_etcd()));
+    }
+    scenarios.retain(|scenario| !(options.quick && scenario.repeats_a_fault()));
+    let (cases, mut foreign) = (Cases::default(), Foreign::find()?);
+    for seed in (options.seed..).take(options.rounds as usize) {
         for scenario in &scenarios {
-            let folder = tempfile::tempdir()?;
-            let seed = options.seed + u64::from(round);
-            let report = report_folder(options, *scenario, seed);
-            let done = block_on(run_one(options, *scenario, seed, folder.path(), &report));
-            match done.and_then(|summary| abroad(foreign.as_mut(), &report, summary)) {
-                Ok(summary) => {
-                    println!("cluster: {:<28} {summary}", scenario.name());
-                    total.add(&summary);
-                    if options.export.is_none() && report.exists() {
-                        std::fs::remove_dir_all(&report)?;
-                    }
+            let name = format!("{}-{seed}", scenario.name());
+            let test = async |folder: &std::path::Path| {
+                let report = options.export.as_deref().unwrap_or(folder).join(&name);
+                let summary = run_one(options, *scenario, seed, folder, &report).await?;
+                println!("{name}: {summary}");
+                match scenario.has_report() {
+                    true => foreign.judge(&report),
+                    false => Ok(()),
                 }
-                Err(error) => {
-                    let kept = folder.keep();
-                    return Err(error).context(format!(
-                        "scenario {}, seed {seed}; data kept in {}, what clients were told in {}",
-                        scenario.name(),
-                        kept.display(),
-                        report.display()
-                    ));
-                }
-            }
+            };
+            cases.run(&name, || run_test(test));
         }
     }
-    println!(
-        "cluster: {} scenarios; {total}",
-        scenarios.len() * options.rounds as usize
-    );
-    match foreign {
-        Some(foreign) => println!("cluster: {} of them by etcd's judge, too", foreign.judged),
-        None => println!(
-            "cluster: NOT JUDGED by etcd's own judge, which `cargo xtask install judge` brings"
-        ),
-    }
-    Ok(())
-}
-
-fn report_folder(options: &Options, scenario: Scenario, seed: u64) -> PathBuf {
-    let own = || ferrod_harness::binaries::target_dir().join("reports");
-    let base = options.export.clone().unwrap_or_else(own);
-    base.join(format!("{}-{seed}", scenario.name()))
-}
-
-/// Runs etcd's checker on a scenario.
-fn abroad(
-    foreign: Option<&mut Foreign>,
-    report: &std::path::Path,
-    summary: judge::Summary,
-) -> Result<judge::Summary> {
-    if let Some(foreign) = foreign
-        && report.exists()
-    {
-        foreign.judge(report)?;
-    }
-    Ok(summary)
+    cases.finish()
 }
 
 async fn run_one(
@@ -172,11 +110,7 @@ async fn run_one(
     folder: &std::path::Path,
     report: &std::path::Path,
 ) -> Result<judge::Summary> {
-    let binary = match &options.subject {
-        Some(path) => path.clone(),
-        None => ferrod_harness::binaries::ferrod_with_failpoints()?,
-    };
-    let mut testbed = Testbed::start(&binary, &etcds(options)?, folder, scenario, seed).await?;
+    let mut testbed = Testbed::start(&etcds(options)?, folder, scenario, seed).await?;
     let endpoints = testbed.cluster.members();
     let endpoints: Vec<_> = endpoints
         .map(|member| testbed.cluster.setup(member).endpoint())

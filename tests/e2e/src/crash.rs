@@ -12,7 +12,6 @@ mod ledger;
 pub mod shrink;
 mod workload;
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -24,7 +23,7 @@ use ledger::Ledger;
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
     /// How often the member is killed
-    #[arg(long, default_value_t = 200)]
+    #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..))]
     pub rounds: u32,
     /// Chooses the moments and the work
     #[arg(long, default_value_t = 1)]
@@ -35,9 +34,6 @@ pub struct Options {
     /// Longest life in milliseconds
     #[arg(long, default_value_t = 400)]
     pub life: u64,
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
 }
 
 impl Default for Options {
@@ -47,7 +43,6 @@ impl Default for Options {
             seed: 1,
             callers: 8,
             life: 400,
-            subject: None,
         }
     }
 }
@@ -60,7 +55,7 @@ const COMPACT_EVERY: u32 = 9;
 /// # Errors
 /// The first broken promise, with the command that repeats the run.
 pub fn run(options: &Options) -> Result<()> {
-    let program = Program::under_test(options.subject.as_deref())?;
+    let program = Program::ferrod()?;
     let summary = run_test(async |folder| {
         let setup = Setup::new(program, folder)?;
         run_rounds(options, &setup).await

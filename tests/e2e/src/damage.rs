@@ -12,7 +12,7 @@ mod rollback;
 mod segments;
 mod torn;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
@@ -20,14 +20,11 @@ use ferrod_harness::member_files::{
     data_file, first_segment, flip_in_place, flip_in_the_middle, flip_marked, member_dir,
     put_marked, read_marked_until_refused, used_segments,
 };
-use ferrod_harness::{Cluster, Load, PATIENCE, Program, run_test};
+use ferrod_harness::{Cases, Cluster, Load, PATIENCE, Program, run_test};
 
 /// Options of the suite.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Options {
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
     /// Only scenarios whose name contains one of these
     #[arg(long, value_delimiter = ',')]
     pub only: Vec<String>,
@@ -44,49 +41,33 @@ const PROGRESS: u64 = 300;
 /// # Errors
 /// When one found a fault; its data are kept.
 pub fn run(options: &Options) -> Result<()> {
-    let scenarios = Scenarios {
-        program: Program::under_test(options.subject.as_deref())?,
-        only: &options.only,
-    };
-    scenarios.run("a flipped bit in the log", flipped_log)?;
-    scenarios.run("rot in a log that is written", flipped_while_running)?;
-    scenarios.run("segments lost and exchanged", segments::lost_and_exchanged)?;
-    scenarios.run("two of five logs", two_of_five)?;
-    scenarios.run("a flipped bit in the backend", flipped_backend)?;
-    scenarios.run("damage that is read while running", read_damage)?;
-    scenarios.run("damage while the others are stopped", others_are_stopped)?;
-    scenarios.run("damage again while healing", killed_while_recovering)?;
-    scenarios.run("a wiped directory", wiped)?;
+    let scenarios = Scenarios(Cases::only(&options.only));
+    scenarios.run("a flipped bit in the log", flipped_log);
+    scenarios.run("rot in a log that is written", flipped_while_running);
+    scenarios.run("segments lost and exchanged", segments::lost_and_exchanged);
+    scenarios.run("two of five logs", two_of_five);
+    scenarios.run("a flipped bit in the backend", flipped_backend);
+    scenarios.run("damage that is read while running", read_damage);
+    scenarios.run("damage while the others are stopped", others_are_stopped);
+    scenarios.run("damage again while healing", killed_while_recovering);
+    scenarios.run("a wiped directory", wiped);
     scenarios.run(
         "a wiped directory while the others are stopped",
         wiped_unseen,
-    )?;
-    scenarios.run("an older copy", rollback::after_another_start)?;
-    scenarios.run("an older copy of the same start", rollback::within_a_start)?;
-    scenarios.run("an older copy of one of two", rollback::of_two)?;
-    scenarios.run("a torn commit", torn::commit)
+    );
+    scenarios.run("an older copy", rollback::after_another_start);
+    scenarios.run("an older copy of the same start", rollback::within_a_start);
+    scenarios.run("an older copy of one of two", rollback::of_two);
+    scenarios.run("a torn commit", torn::commit);
+    scenarios.0.finish()
 }
 
-/// The program under test, and words of which one must be in the name of a scenario.
-struct Scenarios<'a> {
-    program: Program,
-    only: &'a [String],
-}
+struct Scenarios(Cases);
 
-impl Scenarios<'_> {
-    fn run(
-        &self,
-        name: &str,
-        scenario: impl AsyncFnOnce(Program, &Path) -> Result<()>,
-    ) -> Result<()> {
-        if !self.only.is_empty() && !self.only.iter().any(|word| name.contains(word)) {
-            return Ok(());
-        }
-        let program = self.program.clone();
-        let done = run_test(async |folder| scenario(program, folder).await);
-        done.with_context(|| name.to_owned())?;
-        println!("damage: {name}: ok");
-        Ok(())
+impl Scenarios {
+    fn run(&self, name: &str, scenario: impl AsyncFnOnce(Program, &Path) -> Result<()>) {
+        let test = async |folder: &Path| scenario(Program::ferrod()?, folder).await;
+        self.0.run(name, || run_test(test));
     }
 }
 

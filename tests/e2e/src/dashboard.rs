@@ -21,16 +21,13 @@ use serde_json::Value;
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
     /// Keys in one level
     #[arg(long, default_value_t = 20_000)]
     pub keys: u32,
     /// Writes the screenshots of the documentation into this folder
     #[arg(long)]
     pub screenshots: Option<PathBuf>,
-    /// Also lets `doctor` examine members of the newest release
+    /// Also lets `doctor` examine members of release 0.1.0
     #[arg(long)]
     pub released: bool,
 }
@@ -58,7 +55,7 @@ pub fn run(options: &Options) -> Result<()> {
         .args(["--max-warnings=0", "--config"]);
     call(eslint.arg(tool("eslint.config.js")))?;
 
-    let server = Program::under_test(options.subject.as_deref())?;
+    let server = Program::ferrod()?;
     let screenshots = options
         .screenshots
         .as_ref()

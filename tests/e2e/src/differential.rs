@@ -34,7 +34,7 @@ pub struct Options {
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
     /// How many seeds, each on fresh data
-    #[arg(long, default_value_t = 1)]
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
     /// Random operations for each seed, after the fixed ones
     #[arg(long, default_value_t = 3000)]
@@ -42,9 +42,6 @@ pub struct Options {
     /// Random operations of users with changing rights, after those
     #[arg(long, default_value_t = 1500)]
     pub user_ops: usize,
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
     /// The server that is right; the etcd of `cargo xtask install` if not given
     #[arg(long)]
     pub reference: Option<PathBuf>,
@@ -73,7 +70,7 @@ pub fn run(options: &Options) -> Result<()> {
 }
 
 async fn run_seed(options: &Options, seed: u64) -> Result<String> {
-    let mut pair = Pair::start(options.reference.as_deref(), options.subject.as_deref()).await?;
+    let mut pair = Pair::start(options.reference.as_deref()).await?;
     let mut generator = Generator::new(seed);
     let mut trace: Vec<(Op, Answer)> = Vec::new();
     let fixed = directed::ops();

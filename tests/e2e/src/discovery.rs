@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use ferrod_harness::not_run::NotRun;
 use ferrod_harness::programs::{ends, refuses};
 use ferrod_harness::{Cluster, Setup, block_on};
 use ferrod_proto::etcdserverpb::MemberListRequest;
@@ -22,55 +23,26 @@ pub use service::by_service;
 
 const DOMAIN: &str = "ferrod.test";
 
-/// Options of the suite.
-#[derive(Debug, Clone, Default, clap::Args)]
-pub struct Options {
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
-    /// The client under test
-    #[arg(long)]
-    pub ctl: Option<PathBuf>,
-}
-
 /// Runs it with members and a client.
 ///
 /// # Errors
 /// If the members do not find each other, or find others than they should.
-pub fn run(options: &Options) -> Result<()> {
-    let binary = match &options.subject {
-        Some(path) => path.clone(),
-        None => ferrod_harness::binaries::ferrod()?,
-    };
-    let ctl = match &options.ctl {
-        Some(path) => path.clone(),
-        None => ferrod_harness::binaries::ferroctl()?,
-    };
-    tell(&binary, Some(&ctl))?;
+pub fn run() -> Result<()> {
+    let binary = ferrod_harness::binaries::ferrod()?;
+    let ctl = ferrod_harness::binaries::ferroctl()?;
+    tell(&binary, &ctl)?;
     // ferrod and etcd use each other as the service.
     let etcd = ferrod_harness::binaries::etcd("etcd")?;
     by_service(&binary, &etcd)?;
     by_service(&etcd, &binary)
 }
 
-/// Runs it with members of this binary alone.
-///
-/// # Errors
-/// As [`run`].
-pub fn members(binary: &Path) -> Result<()> {
-    tell(binary, None)
-}
-
-fn tell(binary: &Path, ctl: Option<&Path>) -> Result<()> {
+fn tell(binary: &Path, ctl: &Path) -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut names = match NameServer::bind() {
-        Ok(names) => names,
-        Err(reason) => return not_run(&format!("{reason:#}")),
-    };
+    let mut names = NameServer::bind().context(NotRun::because("no name server can listen"))?;
     let view = View::new(folder.path(), &names)?;
-    if let Err(reason) = view.check() {
-        return not_run(&format!("{reason:#}"));
-    }
+    view.check()
+        .context(NotRun::because("no resolv.conf can be mounted"))?;
     let mut cluster = Cluster::new(binary, folder.path(), 3)?;
     cluster.configure(|_, setup| {
         let setup = setup.launcher(view.launcher()).discover(DOMAIN);
@@ -93,13 +65,8 @@ fn tell(binary: &Path, ctl: Option<&Path>) -> Result<()> {
         cluster.start_all().await?;
         found_each_other(&cluster, DOMAIN).await
     })?;
-    ctl.map_or(Ok(()), |ctl| found_by_client(ctl, &view))?;
+    found_by_client(ctl, &view)?;
     println!("discovery: members found each other by DNS");
-    Ok(())
-}
-
-fn not_run(reason: &str) -> Result<()> {
-    println!("discovery: NOT RUN: {reason}. Nothing was proved about DNS.");
     Ok(())
 }
 

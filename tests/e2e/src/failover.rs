@@ -11,8 +11,6 @@ pub mod given_up;
 pub mod leases;
 pub mod resets;
 
-use std::path::PathBuf;
-
 use anyhow::{Context, Result};
 use ferrod_harness::leader_kills::{Endured, kill_leaders};
 use ferrod_harness::{Cluster, Program, run_test};
@@ -21,20 +19,8 @@ use ferrod_harness::{Cluster, Program, run_test};
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
     /// How often the leader is killed
-    #[arg(long, default_value_t = 5)]
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
     pub kills: u32,
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            kills: 5,
-            subject: None,
-        }
-    }
 }
 
 /// Runs it and prints what was checked.
@@ -44,7 +30,7 @@ impl Default for Options {
 /// # Errors
 /// If a write is lost or exists twice, or was refused by a running member.
 pub fn run(options: &Options) -> Result<()> {
-    let program = Program::under_test(options.subject.as_deref())?;
+    let program = Program::ferrod()?;
     run_test(async |folder| {
         let mut cluster = Cluster::start(program, folder, 3).await?;
         let endured = kill_leaders(&mut cluster, options.kills).await;

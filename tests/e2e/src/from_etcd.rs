@@ -20,7 +20,7 @@ use ferrod_harness::{Cluster, Member, Program, Setup, block_on, run_test};
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
     /// How many random histories are backed up and restored
-    #[arg(long, default_value_t = 3)]
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
     /// The first of their seeds
     #[arg(long, default_value_t = 0)]
@@ -48,7 +48,7 @@ struct Programs {
 /// If a program is missing, or the content differs.
 pub fn run(options: &Options) -> Result<()> {
     let source = match options.from_3_5 {
-        true => binaries::etcd_3_5,
+        true => |name| binaries::installed("etcd-3.5", name),
         false => binaries::etcd,
     };
     let programs = Programs {

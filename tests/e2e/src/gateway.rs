@@ -27,9 +27,6 @@ const SCRIPT: &str = "tests/scripts/gateway.txt";
 /// Options of the suite.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Options {
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
     /// The server whose responses are recorded; the etcd of `cargo xtask install` if not given
     #[arg(long)]
     pub reference: Option<PathBuf>,
@@ -49,7 +46,7 @@ pub fn run(options: &Options) -> Result<()> {
         return Ok(std::fs::write(script_path(), recorded)?);
     }
     compare("etcd", Program::new(reference))?;
-    let subject = Program::under_test(options.subject.as_deref())?;
+    let subject = Program::ferrod()?;
     compare("ferrod", subject)
 }
 

@@ -19,20 +19,12 @@ use rustix::process::Signal;
 
 use tool::{PATIENCE, Running, Tool};
 
-/// Options of the suite.
-#[derive(Debug, Clone, Default, clap::Args)]
-pub struct Options {
-    /// The server to test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
-}
-
 /// Runs both clients on etcd and on the server under test.
 ///
 /// # Errors
 /// When they do not take turns, or see different keys.
-pub fn run(options: &Options) -> Result<()> {
-    let subject = options.subject.clone().map_or_else(binaries::ferrod, Ok)?;
+pub fn run() -> Result<()> {
+    let subject = binaries::ferrod()?;
     let clients = [binaries::ferroctl()?, binaries::etcd("etcdctl")?];
     passwords(&clients)?;
     for server in [binaries::etcd("etcd")?, subject] {

@@ -1,12 +1,13 @@
 //! Members that found, join and reach a cluster.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::member_files::member_dir;
+use ferrod_harness::parallel::side_by_side;
 use ferrod_harness::programs::{restore, tool};
-use ferrod_harness::{Cluster, Program, Setup, binaries, free_port, run_test};
+use ferrod_harness::{Cases, Cluster, Program, Setup, binaries, free_port, run_test};
 use ferrod_proto::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -49,33 +50,16 @@ const SCENARIOS: [(&str, Scenario); 10] = [
     ),
 ];
 
-/// Options of the suite.
-#[derive(Debug, Clone, Default, clap::Args)]
-pub struct Options {
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
-}
-
 /// Runs all scenarios at once, since they mostly wait.
 ///
 /// # Errors
 /// Those of all that fail.
-pub fn run(options: &Options) -> Result<()> {
-    let subject = Program::under_test(options.subject.as_deref())?;
-    let (ferrod, mut failures) = (subject.path(), Vec::new());
-    std::thread::scope(|scope| {
-        for (name, running) in
-            SCENARIOS.map(|(name, scenario)| (name, scope.spawn(move || scenario(ferrod))))
-        {
-            match running.join().expect("a scenario returns its errors") {
-                Ok(()) => println!("joining: {name}: ok"),
-                Err(error) => failures.push(format!("joining: {name}: {error:#}")),
-            }
-        }
+pub fn run() -> Result<()> {
+    let (ferrod, cases) = (Program::ferrod()?, Cases::default());
+    side_by_side(&SCENARIOS, usize::MAX, |(name, scenario)| {
+        cases.run(name, || scenario(ferrod.path()));
     });
-    ensure!(failures.is_empty(), "{}", failures.join("\n"));
-    Ok(())
+    cases.finish()
 }
 
 /// Without the check, a change of members need not wait five seconds.

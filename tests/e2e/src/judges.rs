@@ -8,19 +8,19 @@ mod programs;
 
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
-use anyhow::{Context, Result, ensure};
-use ferrod_harness::binaries;
+use anyhow::{Context, Result, bail, ensure};
+use ferrod_harness::not_run::NotRun;
+use ferrod_harness::parallel::side_by_side;
+use ferrod_harness::{Cases, alone, binaries};
 
 use programs::Side;
 
 /// Packages of tests. Each has its lists in `tests/judges`.
 const PACKAGES: [&str; 2] = ["common", "e2e"];
 
-/// The tests listen on fixed ports, so each has a network of its own.
-const ALONE: &str = "ip link set lo up && exec \"$@\"";
+/// What the reason of a test begins with if it fails by a fault of ferrod.
+const KNOWN: &str = "defect ";
 
 /// Options of the suite.
 #[derive(Debug, Clone, Default, clap::Args)]
@@ -28,10 +28,10 @@ pub struct Options {
     /// Only tests whose name contains one of these
     #[arg(long, value_delimiter = ',')]
     pub only: Vec<String>,
-    /// Runs the tests that are listed with a reason instead, and fails if one passes: its line is
-    /// out of date
+    /// Runs the tests that are listed with a defect instead. Some fail only now and then, so none
+    /// counts as passed
     #[arg(long)]
-    pub waiting: bool,
+    pub known: bool,
     /// Runs the real etcd of `cargo xtask install` instead: what fails there says nothing
     #[arg(long)]
     pub reference: bool,
@@ -42,12 +42,6 @@ pub struct Options {
     /// How many run at the same time. They mostly wait
     #[arg(long, default_value_t = 3)]
     pub jobs: usize,
-}
-
-/// A test that has been chosen.
-struct Chosen {
-    package: &'static str,
-    test: String,
 }
 
 /// One line of a list: a test, and what it waits for behind a colon.
@@ -97,70 +91,42 @@ pub fn run(options: &Options) -> Result<()> {
         None => programs::of_ferrod(&programs)?,
     }
     // Some look for their certificates beside the folder in which they run.
-    let fixtures = binaries::target_dir().join("tools/processes/fixtures");
-    symlink(
-        std::path::absolute(fixtures)?,
-        folder.path().join("fixtures"),
-    )?;
-    let chosen = chosen(options, side)?;
-    let next = AtomicUsize::new(0);
-    let total = AtomicUsize::new(0);
-    let run_some = || -> Result<Vec<String>> {
-        let mut wrong = Vec::new();
-        while let Some(one) = chosen.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let Chosen { package, test } = one;
-            let output = output_of(one, side.is_some(), &programs, folder.path())?;
-            let Tally { passes, others } = Tally::of(test, &output);
-            total.fetch_add(passes, Ordering::Relaxed);
-            let passed = passes > 0 && others == 0 && output.lines().any(|line| line == "PASS");
-            let outcome = if passed { "passes" } else { "does not pass" };
-            let all = passes + others;
-            println!("{package} {test}: {outcome} ({passes} of {all})");
-            if !passed {
-                let is_telling = |line: &&str| line.contains("rror") || line.contains("--- FAIL");
-                let lines = output.lines().filter(is_telling);
-                lines.take(5).for_each(|line| println!("  {line}"));
-            }
-            if passed == options.waiting {
-                wrong.push(test.clone());
-            }
-        }
-        Ok(wrong)
-    };
-    let wrong: Result<Vec<Vec<String>>> = std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..options.jobs.max(1))
-            .map(|_| scope.spawn(run_some))
-            .collect();
-        let ended = threads.into_iter().map(|thread| thread.join());
-        ended.map(|wrong| wrong.expect("no test panics")).collect()
-    });
-    let wrong = wrong?.concat();
-    let right = chosen.len() - wrong.len();
-    println!(
-        "judges: {right} as listed, {} not; {} tests and subtests passed",
-        wrong.len(),
-        total.into_inner()
-    );
-    ensure!(wrong.is_empty(), "not as listed: {}", wrong.join(", "));
-    Ok(())
-}
-
-/// The tests of all packages that the options choose.
-fn chosen(options: &Options, side: Option<Side>) -> Result<Vec<Chosen>> {
-    let mut chosen = Vec::new();
+    let fixtures = binaries::installed("processes", "fixtures")?;
+    symlink(fixtures, folder.path().join("fixtures"))?;
+    let cases = Cases::only(&options.only);
     for package in PACKAGES {
         let list = list_of(package, side)?;
-        let is_named = |test: &str| {
-            options.only.is_empty() || options.only.iter().any(|only| test.contains(only))
-        };
-        let lines = parse(&list).filter(|line| is_named(line.test));
-        let lines = lines.filter(|line| line.waits_for.is_some() == options.waiting);
-        chosen.extend(lines.map(|line| Chosen {
-            package,
-            test: line.test.to_owned(),
-        }));
+        let mut lines = Vec::from_iter(parse(&list));
+        lines.retain(|line| match line.waits_for {
+            Some(reason) => options.known && reason.starts_with(KNOWN),
+            None => !options.known,
+        });
+        side_by_side(&lines, options.jobs, |Line { test, waits_for }| {
+            cases.run(&format!("{package} {test}"), || {
+                let output = output_of(package, test, side.is_some(), folder.path())?;
+                match (judge(test, &output), waits_for) {
+                    (judged, None) => judged,
+                    (Ok(()), Some(reason)) => {
+                        bail!(NotRun(format!("passed this time despite {reason}")))
+                    }
+                    (failed, Some(reason)) => failed.context(NotRun(format!("fails by {reason}"))),
+                }
+            });
+        });
     }
-    Ok(chosen)
+    cases.finish()
+}
+
+fn judge(test: &str, output: &str) -> Result<()> {
+    let Tally { passes, others } = Tally::of(test, output);
+    let is_telling = |line: &&str| line.contains("rror") || line.contains("--- FAIL");
+    let telling = Vec::from_iter(output.lines().filter(is_telling).take(8)).join("\n");
+    ensure!(
+        passes > 0 && others == 0 && output.lines().any(|line| line == "PASS"),
+        "{passes} of {} pass\n{telling}",
+        passes + others
+    );
+    Ok(())
 }
 
 /// With an etcd, the list consists of what holds on either side and what holds on this one.
@@ -195,26 +161,15 @@ fn parse(list: &str) -> impl Iterator<Item = Line<'_>> {
 }
 
 /// Runs a test, and returns what it has printed.
-fn output_of(chosen: &Chosen, mixed: bool, programs: &Path, folder: &Path) -> Result<String> {
-    let Chosen { package, test } = chosen;
-    let tools: PathBuf = binaries::target_dir().join("tools/processes");
-    // They write beside themselves, and what one leaves breaks the next.
+fn output_of(package: &str, test: &str, mixed: bool, folder: &Path) -> Result<String> {
+    // They write beside themselves, and what one leaves breaks the next. Their ports are fixed.
     let work = tempfile::tempdir_in(folder)?;
-    let output = Command::new("unshare")
-        .args([
-            "--user",
-            "--map-root-user",
-            "--net",
-            "sh",
-            "-c",
-            ALONE,
-            "sh",
-        ])
-        .arg(std::path::absolute(tools.join(package))?)
+    let output = alone()?
+        .arg(binaries::installed("processes", package)?)
         .arg("--bin-dir")
-        .arg(programs)
+        .arg(folder.join("bin"))
         .arg("--cert-dir")
-        .arg(std::path::absolute(tools.join("fixtures"))?)
+        .arg(folder.join("fixtures"))
         .args(["-test.v", "-test.timeout=3m", "-test.run"])
         .arg(format!("^{}$", test.replace('/', "$/^")))
         // The minimal set of clusters has no mixed ones.
@@ -225,7 +180,7 @@ fn output_of(chosen: &Chosen, mixed: bool, programs: &Path, folder: &Path) -> Re
     let text = String::from_utf8_lossy(&output.stdout);
     ensure!(
         text.contains("=== RUN"),
-        "{package} cannot be run, `cargo xtask install processes` builds it: {}",
+        "{package} has no such test: {}",
         String::from_utf8_lossy(&output.stderr)
     );
     Ok(text.into_owned())

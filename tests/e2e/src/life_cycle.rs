@@ -16,7 +16,6 @@ mod unconfirmed;
 mod wrong_states;
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail};
 use ferrod_harness::{Program, run_test};
@@ -42,7 +41,7 @@ pub struct Options {
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
     /// How many seeds, each with a new cluster; without it, until all pairs are covered
-    #[arg(long)]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: Option<u64>,
     /// Operations for each seed
     #[arg(long, default_value_t = 20)]
@@ -57,9 +56,6 @@ pub struct Options {
     /// Runs these steps in place of random ones, as a failure has printed them
     #[arg(long, value_delimiter = ',')]
     pub replay: Vec<Step>,
-    /// The server to test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
 }
 
 /// Runs random sequences, and prints which pairs of operations they have covered.
@@ -67,7 +63,7 @@ pub struct Options {
 /// # Errors
 /// If a member differs from the model, or an operation fails. The sequence is shrunk first.
 pub fn run(options: &Options) -> Result<()> {
-    let program = Program::under_test(options.subject.as_deref())?;
+    let program = Program::ferrod()?;
     let (mode, flag) = match options.members_file {
         true => (Mode::MembersFile, " --members-file"),
         false => (Mode::Commands, ""),

@@ -5,6 +5,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::binaries::{self, workspace};
+use ferrod_harness::parallel::side_by_side;
+use ferrod_harness::programs::text;
+use ferrod_harness::{Cases, alone};
 
 /// The pages whose commands are all run by another suite.
 const ELSEWHERE: [(&str, &str); 6] = [
@@ -16,10 +19,13 @@ const ELSEWHERE: [(&str, &str); 6] = [
     ("rook", "users"),
 ];
 
+/// How many pages run at a time; they mostly wait.
+const JOBS: usize = 2;
+
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// The pages, such as `clusters`; all if none is given
+    /// The pages, such as `clusters`, or `drill`; all pages if none is given
     pub pages: Vec<String>,
 }
 
@@ -32,6 +38,7 @@ pub fn run(options: &Options) -> Result<()> {
     for (name, program) in [
         ("ferrod", binaries::ferrod()?),
         ("ferroctl", binaries::ferroctl()?),
+        ("e2e", std::env::current_exe()?),
         ("etcd", binaries::etcd("etcd")?),
         ("etcdctl", binaries::etcd("etcdctl")?),
         ("etcdutl", binaries::etcd("etcdutl")?),
@@ -43,26 +50,23 @@ pub fn run(options: &Options) -> Result<()> {
         true => pages_with_scripts()?,
         false => options.pages.clone(),
     };
-    let mut failed = Vec::new();
-    for page in &pages {
-        let mut bash = Command::new("timeout");
-        bash.args(["600", "bash"]).arg(script(page));
-        let output = bash.env("PATH", &path).output().context("start bash")?;
-        if output.status.success() {
-            println!("ok: {page}");
-        } else {
-            let printed = [output.stdout, output.stderr].concat();
-            println!(
-                "FAILED: {page}, with {}\n{}",
+    alone()?;
+    let cases = Cases::default();
+    side_by_side(&pages, JOBS, |page| {
+        cases.run(page, || {
+            let mut bash = Command::new("timeout");
+            bash.args(["600", "bash"]).arg(script(page));
+            let output = bash.env("PATH", &path).output().context("start bash")?;
+            ensure!(
+                output.status.success(),
+                "{}\n{}",
                 output.status,
-                String::from_utf8_lossy(&printed)
+                text(&output)
             );
-            failed.push(page);
-        }
-    }
-    ensure!(failed.is_empty(), "these pages are wrong: {failed:?}");
-    println!("manual: the commands of {} pages work", pages.len());
-    Ok(())
+            Ok(())
+        });
+    });
+    cases.finish()
 }
 
 fn script(page: &str) -> PathBuf {

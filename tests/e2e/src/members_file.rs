@@ -9,9 +9,9 @@ mod recover;
 mod steps;
 mod testbed;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use clap::builder::PossibleValuesParser;
-use ferrod_harness::clock::now;
+use ferrod_harness::Cases;
 use ferrod_harness::parallel::side_by_side;
 
 type Scenario = (&'static str, fn() -> Result<()>);
@@ -51,7 +51,7 @@ const SCENARIOS: &[Scenario] = &[
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// Runs only these scenarios; `beside-release` needs the newest release
+    /// Only scenarios whose name contains one of these; `beside-release` needs 0.1.0
     #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(SCENARIOS.iter().map(|it| it.0)))]
     only: Vec<String>,
     /// How many scenarios run at a time; they mostly wait
@@ -64,23 +64,9 @@ pub struct Options {
 /// # Errors
 /// If one fails.
 pub fn run(options: &Options) -> Result<()> {
-    let mut chosen = SCENARIOS.to_vec();
-    chosen.retain(|(name, _)| {
-        options.only.is_empty() || options.only.iter().any(|only| only == name)
+    let cases = Cases::only(&options.only);
+    side_by_side(SCENARIOS, options.jobs, |(name, scenario)| {
+        cases.run(name, scenario)
     });
-    let failed = side_by_side(&chosen, options.jobs, |(name, scenario)| {
-        let (began, outcome) = (now(), scenario());
-        match &outcome {
-            Ok(()) => println!("{name}: ok, {} s", (now() - began).as_secs()),
-            Err(error) => println!("{name}: FAILED: {error:#}"),
-        }
-        outcome.is_err().then_some(*name)
-    });
-    let failed: Vec<_> = failed.into_iter().flatten().collect();
-    ensure!(
-        failed.is_empty(),
-        "repeat with: cargo xtask e2e members-file --only={}",
-        failed.join(",")
-    );
-    Ok(())
+    cases.finish()
 }

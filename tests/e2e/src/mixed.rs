@@ -10,18 +10,15 @@ mod waits;
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use clap::ValueEnum;
-use ferrod_harness::{Cluster, Program, run_test};
+use ferrod_harness::{Cases, Cluster, Program, run_test};
 
 pub use bad_input::{an_old_etcd_is_refused, is_refused as bad_input_is_refused};
 
 /// Options of the suite.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Options {
-    /// The server to test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
     /// The etcd of the other members; that of `cargo xtask install` if not given
     #[arg(long)]
     pub etcd: Option<PathBuf>,
@@ -104,19 +101,20 @@ impl Programs {
 /// Runs the scenarios and prints a line for each.
 ///
 /// # Errors
-/// The first that fails; the members' data and logs are kept then.
+/// If one fails; the members' data and logs are kept then.
 pub fn run(options: &Options) -> Result<()> {
     let etcd = options.etcd.as_ref().map(Program::new);
     let programs = Programs {
-        ferrod: Program::under_test(options.subject.as_deref())?,
+        ferrod: Program::ferrod()?,
         etcd: etcd.map_or_else(Program::etcd, Ok)?,
     };
     // Otherwise each change of the members waits until all have been connected for five seconds.
     let programs = programs.flag("--strict-reconfig-check=false");
     let is_chosen =
         |scenario: &&Scenario| options.only.is_empty() || options.only.contains(scenario);
+    let cases = Cases::default();
     for scenario in Scenario::value_variants().iter().filter(is_chosen) {
-        let done = run_test(async |folder| match scenario {
+        let test = async |folder: &Path| match scenario {
             Scenario::Replacement => replacement::there_and_back(&programs, folder).await,
             Scenario::Versions => replacement::versions(&programs, folder).await,
             Scenario::Formats => replacement::formats(&programs, folder).await,
@@ -137,9 +135,8 @@ pub fn run(options: &Options) -> Result<()> {
             Scenario::WrongFlags => differences::flags(&programs, folder).await,
             Scenario::CopiedDirectory => copy::of_etcd(&programs, folder).await,
             Scenario::Damage => differences::damage(&programs, folder).await,
-        });
-        done.with_context(|| format!("scenario {scenario:?}"))?;
-        println!("mixed: {scenario:?}");
+        };
+        cases.run(&format!("{scenario:?}"), || run_test(test));
     }
-    Ok(())
+    cases.finish()
 }

@@ -7,7 +7,7 @@
 //!
 //! The machine itself may be slow for a moment. So eight more clients work at the same time at a
 //! member that has no bad client. If their puts are slow too, a slow put says nothing about the
-//! server, and the neighbour is reported as not judged. Nothing is repeated.
+//! server, and the neighbour is reported as not run. Nothing is repeated.
 
 mod canceled_calls;
 mod gzip_bombs;
@@ -26,20 +26,17 @@ mod unsaid;
 mod verdict;
 
 use std::convert::Infallible;
-use std::path::PathBuf;
 use std::pin::Pin;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::now;
-use ferrod_harness::not_judged::NotJudged;
 use ferrod_harness::proxy::Proxy;
 use ferrod_harness::usage::anonymous_memory;
-use ferrod_harness::{Client, Member, Program, Setup, block_on};
+use ferrod_harness::{Cases, Client, Member, Program, Setup, block_on};
 use ferrod_proto::etcdserverpb::{PutRequest, RequestOp, TxnRequest, request_op::Request};
 
 use others::live;
-use verdict::Verdict;
 
 /// Keys with small values, called `small/000000` and so on.
 const SMALL_KEYS: usize = 100_000;
@@ -52,9 +49,6 @@ const LARGE_VERSIONS: usize = 4;
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
     /// Only neighbours whose name contains one of these
     #[arg(long, value_delimiter = ',')]
     pub only: Vec<String>,
@@ -69,7 +63,6 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Self {
         Self {
-            subject: None,
             only: Vec::new(),
             seconds: 3,
             through_proxy: false,
@@ -215,9 +208,9 @@ impl Target {
 /// covers: U-03, U-07, U-08, U-12, P-W-10
 ///
 /// # Errors
-/// When the others have noticed one; [`NotJudged`] if the machine was too slow to tell.
+/// When the others have noticed one; "not run" if the machine was too slow to tell.
 pub fn run(options: &Options) -> Result<()> {
-    let program = Program::under_test(options.subject.as_deref())?;
+    let program = Program::ferrod()?;
     let folder = tempfile::tempdir()?;
     let undisturbed = Setup::new(program.clone(), &folder.path().join("undisturbed"))?;
     let _undisturbed = undisturbed.start()?;
@@ -242,41 +235,24 @@ pub fn run(options: &Options) -> Result<()> {
         };
         suite.pid = proxy.pid();
     }
-    let (mut passed, mut failed, mut not_judged) = (0, 0, Vec::new());
+    let cases = Cases::only(&options.only);
     for neighbour in NEIGHBOURS {
-        if !options.only.is_empty() && !options.only.iter().any(|w| neighbour.name.contains(w)) {
-            continue;
-        }
-        let judged = suite.judge(neighbour);
-        match judged.and_then(|verdict| alive(&mut member).map(|()| verdict)) {
-            Ok(Verdict::Passed) => {
-                passed += 1;
-                continue;
+        let mut is_disturbed = false;
+        cases.run(neighbour.name, || {
+            let judged = suite.judge(neighbour);
+            alive(&mut member)
+                .and(judged)
+                .inspect_err(|_| is_disturbed = true)
+        });
+        if is_disturbed {
+            if !member.is_running() {
+                member = setup.start()?;
+                suite.pid = proxy.as_ref().map_or(member.pid(), Proxy::pid);
             }
-            Ok(Verdict::NotJudged) => not_judged.push(neighbour.name),
-            Err(error) => {
-                failed += 1;
-                println!("neighbours: {}: FAILED: {error:#}", neighbour.name);
-                if !member.is_running() {
-                    member = setup.start()?;
-                    if proxy.is_none() {
-                        suite.pid = member.pid();
-                    }
-                }
-            }
+            block_on(suite.target.come_to_rest())?;
         }
-        block_on(suite.target.come_to_rest())?;
     }
-    let count = not_judged.len();
-    println!("neighbours: {passed} passed, {failed} failed, {count} not judged");
-    ensure!(failed == 0, "{failed} neighbours were noticed");
-    let names = not_judged.join(", ");
-    ensure!(
-        count == 0,
-        NotJudged(format!("the machine was too slow for: {names}"))
-    );
-    ensure!(passed > 0, "no neighbour has such a name");
-    Ok(())
+    cases.finish()
 }
 
 fn alive(member: &mut Member) -> Result<()> {
@@ -298,7 +274,7 @@ struct Suite {
 }
 
 impl Suite {
-    fn judge(&self, neighbour: &Neighbour) -> Result<Verdict> {
+    fn judge(&self, neighbour: &Neighbour) -> Result<()> {
         let before = anonymous_memory(self.pid)?;
         let seen = self.live_beside(neighbour.act)?;
         let grown = seen.memory_peak.saturating_sub(before);
@@ -308,13 +284,12 @@ impl Suite {
             grown >> 20
         );
         let (slowest, undisturbed) = (seen.slowest_put, seen.slowest_undisturbed_put);
-        let verdict = Verdict::of(slowest, undisturbed)?;
         println!(
-            "neighbours: {}: {verdict}: slowest put {slowest:.0?}, {undisturbed:.0?} at the other member, {} MiB more",
+            "neighbours: {}: slowest put {slowest:.0?}, {undisturbed:.0?} at the other member, {} MiB more",
             neighbour.name,
             grown >> 20
         );
-        Ok(verdict)
+        verdict::of(slowest, undisturbed)
     }
 
     /// Lets ordinary clients work beside the bad one, and at the undisturbed member.

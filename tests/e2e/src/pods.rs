@@ -9,8 +9,6 @@ pub(crate) mod objects;
 mod sandbox;
 mod volumes;
 
-use std::path::PathBuf;
-
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
 use ferrod_harness::{PATIENCE, binaries, run_alone, run_test};
@@ -29,9 +27,6 @@ pub(crate) const NAMESPACE: &str = "ferrod";
 /// Options of the suite.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Options {
-    /// The server; ferrod if none is named
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
     /// This process has a network of its own already
     #[arg(long, hide = true)]
     pub is_alone: bool,
@@ -47,7 +42,7 @@ pub fn run(options: &Options) -> Result<()> {
     }
     run_test(async |folder| {
         let mut node = Node::new(folder)?;
-        let server = options.subject.clone().map_or_else(binaries::ferrod, Ok)?;
+        let server = binaries::ferrod()?;
         node.add_image(env!("CARGO_PKG_VERSION"), [server, binaries::ferroctl()?])?;
         let objects = objects()?;
         let pods = objects.all("Pod").map(|pod| node.create(pod, &objects));

@@ -7,7 +7,7 @@ mod many_clients;
 mod protecting;
 mod unread_reads;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, Result};
 
@@ -20,21 +20,12 @@ pub use many_clients::{shared_watches, unread_watches};
 pub use protecting::{applies_its_settings, refuses_useless_settings};
 pub use unread_reads::unread_reads;
 
-/// Options of the suite.
-#[derive(Debug, Clone, Default, clap::Args)]
-pub struct Options {
-    /// The program under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
-}
-
 /// Runs all tests, the real etcdctl through the proxy, and bad clients beside others behind it.
 ///
 /// # Errors
 /// When something differs from what the members answer.
-pub fn run(options: &Options) -> Result<()> {
-    let subject = options.subject.clone();
-    let subject = subject.map_or_else(ferrod_harness::binaries::ferrod, Ok)?;
+pub fn run() -> Result<()> {
+    let subject = ferrod_harness::binaries::ferrod()?;
     type Test = fn(&Path) -> Result<()>;
     let tests: [(&str, Test); 7] = [
         ("unread watches", unread_watches),

@@ -28,9 +28,6 @@ const LIMIT: Duration = Duration::from_secs(20);
 /// Options of the suite.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Options {
-    /// The program under test; ferrod or ferroctl if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
     /// Shows what each command does
     #[arg(long)]
     pub verbose: bool,
@@ -65,12 +62,8 @@ struct Outcome {
 /// # Errors
 /// When a program is missing or an outcome differs.
 pub fn etcdctl_on_ferrod(options: &Options) -> Result<()> {
-    let subject = &options.subject;
     let etcdctl = ferrod_harness::binaries::etcd("etcdctl")?;
-    let subject = match subject {
-        Some(path) => path.to_owned(),
-        None => ferrod_harness::binaries::ferrod()?,
-    };
+    let subject = ferrod_harness::binaries::ferrod()?;
     let wanted = Stage::start(&etcdctl, &ferrod_harness::binaries::etcd("etcd")?)?;
     let got = Stage::start(&etcdctl, &subject)?;
     let chosen = |_: &Line| true;
@@ -82,15 +75,11 @@ pub fn etcdctl_on_ferrod(options: &Options) -> Result<()> {
 /// # Errors
 /// When a program is missing or an outcome differs.
 pub fn ferroctl_on_both(options: &Options) -> Result<()> {
-    let subject = &options.subject;
     let (etcd, etcdctl) = (
         ferrod_harness::binaries::etcd("etcd")?,
         ferrod_harness::binaries::etcd("etcdctl")?,
     );
-    let subject = match subject {
-        Some(path) => path.to_owned(),
-        None => ferrod_harness::binaries::ferroctl()?,
-    };
+    let subject = ferrod_harness::binaries::ferroctl()?;
     // Under this name it says what etcdctl says of itself.
     let folder = tempfile::tempdir()?;
     let named = folder.path().join("etcdctl");

@@ -11,16 +11,14 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use ferrod_client::tls::{ClientOptions, ClientTls, KeyPair};
 use ferrod_client::{Client, Config, KeyRange};
 use ferrod_harness::certificates::{Certificates, connect, issue, new_ca, replace, replace_pair};
-use ferrod_harness::{Program, Setup, block_on};
+use ferrod_harness::{Load, Program, Setup, block_on};
 use ferrod_tls::sets::{Ca, Files, Purpose};
-use tokio::task::JoinSet;
 
 pub use forged::forged_certificates;
 pub use members::{between_members, made_by_members};
@@ -63,24 +61,24 @@ pub fn renewal(ferrod: &Path) -> Result<()> {
     let trusted = current.join("ca.pem");
     std::fs::write(&trusted, ca.pem())?;
     block_on(async {
-        let load = Load::start(&endpoint, &trusted, &pair);
-        load.wait_for(50).await?;
+        let load = start_load(&endpoint, &trusted, &pair).await?;
+        load.progress(50).await?;
         let next = new_ca("etcd-ca-2")?;
         let both = ca.pem() + &next.pem();
         for file in [&trusted, &files.ca] {
             replace(file, both.as_bytes())?;
         }
-        load.wait_for(50).await?;
+        load.progress(50).await?;
         replace_pair(&next, Purpose::Server, 4, folder.path(), "server")?;
-        load.wait_for(50).await?;
+        load.progress(50).await?;
         replace_pair(&next, Purpose::Client, 5, &current, "client")?;
-        load.wait_for(50).await?;
+        load.progress(50).await?;
         revoke(&next, &[3])?;
         for file in [&trusted, &files.ca] {
             replace(file, next.pem().as_bytes())?;
         }
-        load.wait_for(50).await?;
-        load.stop().await?;
+        load.progress(50).await?;
+        stop_load(load).await?;
         let old = connect(&endpoint, &trusted, Some(files.client.clone())).await?;
         let old = old.with_call_timeout(Some(Duration::from_secs(2)));
         ensure!(
@@ -120,58 +118,33 @@ pub fn both_on_one_address(ferrod: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Clients that write until they are stopped.
-struct Load {
-    clients: JoinSet<Result<()>>,
-    written: Arc<AtomicU64>,
-    stop: Arc<AtomicBool>,
+/// Starts two clients that keep their connection, and two that make one for each write.
+async fn start_load(endpoint: &str, ca: &Path, pair: &KeyPair) -> Result<Load> {
+    let mut load = Load::default();
+    for number in 0..4 {
+        let first = connect(endpoint, ca, Some(pair.clone())).await?;
+        let needed = (first, endpoint.to_owned(), ca.to_owned(), pair.clone());
+        load.add_writer(number, Duration::ZERO, move |put| {
+            let (mut client, endpoint, ca, pair) = needed.clone();
+            async move {
+                if number >= 2 {
+                    client = reconnect(&endpoint, &ca, &pair).await?;
+                }
+                Ok(client.put_request(put).await?)
+            }
+        });
+    }
+    Ok(load)
 }
 
-impl Load {
-    fn start(endpoint: &str, ca: &Path, pair: &KeyPair) -> Load {
-        let mut load = Load {
-            clients: JoinSet::new(),
-            written: Arc::default(),
-            stop: Arc::default(),
-        };
-        for reconnects in [false, false, true, true] {
-            let (endpoint, ca, pair) = (endpoint.to_owned(), ca.to_owned(), pair.clone());
-            let (written, stop) = (load.written.clone(), load.stop.clone());
-            load.clients.spawn(async move {
-                let mut client = connect(&endpoint, &ca, Some(pair.clone())).await?;
-                while !stop.load(Ordering::Relaxed) {
-                    if reconnects {
-                        client = reconnect(&endpoint, &ca, &pair).await?;
-                    }
-                    client.put("key", "value").await?;
-                    written.fetch_add(1, Ordering::Relaxed);
-                }
-                Ok(())
-            });
-        }
-        load
-    }
-
-    /// Waits for `count` further writes.
-    async fn wait_for(&self, count: u64) -> Result<()> {
-        let until = self.written.load(Ordering::Relaxed) + count;
-        let written = async {
-            while self.written.load(Ordering::Relaxed) < until {
-                tokio::time::sleep(Duration::from_millis(5)).await;
-            }
-        };
-        let limit = Duration::from_secs(60);
-        let written = tokio::time::timeout(limit, written).await;
-        written.context("the clients do not get on")
-    }
-
-    async fn stop(mut self) -> Result<()> {
-        self.stop.store(true, Ordering::Relaxed);
-        while let Some(ended) = self.clients.join_next().await {
-            ended??;
-        }
-        Ok(())
-    }
+/// Ends these clients, none of whose writes may have failed.
+async fn stop_load(load: Load) -> Result<()> {
+    let errors = load.errors();
+    ensure!(
+        load.finish().await?.unanswered() == 0,
+        "puts have failed: {errors:?}"
+    );
+    Ok(())
 }
 
 /// A new client. The files may change between the reading of the certificate and that of its key.

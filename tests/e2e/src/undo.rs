@@ -31,7 +31,7 @@ pub struct Options {
     #[arg(long, default_value_t = 1_000_000)]
     pub keys: usize,
     /// Random histories for each server
-    #[arg(long, default_value_t = 20)]
+    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
 }
 

@@ -10,7 +10,7 @@ use ferrod_harness::clock::poll;
 use ferrod_harness::disk::contents;
 use ferrod_harness::{Cluster, PATIENCE, Setup};
 
-pub use rolling::{Options, run};
+pub use rolling::run;
 
 /// The level of the cluster, as a member reports it.
 async fn level(cluster: &Cluster, member: usize) -> Result<u32> {

@@ -7,8 +7,6 @@
 mod all_at_once;
 mod expiry;
 
-use std::path::PathBuf;
-
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::{Cluster, Load, Program, run_test};
 
@@ -24,9 +22,6 @@ pub struct Options {
     /// Keys that are overwritten before each round of maintenance
     #[arg(long, default_value_t = 2_000)]
     pub keys: usize,
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
 }
 
 impl Default for Options {
@@ -34,7 +29,6 @@ impl Default for Options {
         Self {
             leases: 2_000,
             keys: 2_000,
-            subject: None,
         }
     }
 }
@@ -53,9 +47,7 @@ pub fn run(options: &Options) -> Result<()> {
 /// # Errors
 /// When that disturbs the cluster, or the wrong leases end.
 pub fn expiry(options: &Options) -> Result<()> {
-    undisturbed(options, async |cluster| {
-        expiry::run(cluster, options.leases).await
-    })
+    undisturbed(async |cluster| expiry::run(cluster, options.leases).await)
 }
 
 /// All members compact, defragment, compare their data and send backups.
@@ -63,9 +55,7 @@ pub fn expiry(options: &Options) -> Result<()> {
 /// # Errors
 /// When that disturbs the cluster, or something fails.
 pub fn all_at_once(options: &Options) -> Result<()> {
-    undisturbed(options, async |cluster| {
-        all_at_once::run(cluster, options.keys).await
-    })
+    undisturbed(async |cluster| all_at_once::run(cluster, options.keys).await)
 }
 
 /// Runs a test beside clients that write, and checks that they have noticed nothing.
@@ -94,8 +84,8 @@ async fn beside_writers(
     cluster.check_same_data().await
 }
 
-fn undisturbed(options: &Options, test: impl AsyncFnOnce(&Cluster) -> Result<()>) -> Result<()> {
-    let program = Program::under_test(options.subject.as_deref())?
+fn undisturbed(test: impl AsyncFnOnce(&Cluster) -> Result<()>) -> Result<()> {
+    let program = Program::ferrod()?
         // Members compare their data all the time.
         .flag("--corrupt-check-time=1s")
         .flag("--compact-hash-check-time=1s");

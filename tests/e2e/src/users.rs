@@ -1,7 +1,7 @@
 //! Real software that keeps its data in etcd does its main job on a cluster of ferrod, while the
 //! leader is killed.
 //!
-//! `cargo xtask users` installs the software and starts these scenarios. Each is a file of this
+//! `cargo xtask e2e users` installs the software and starts these scenarios. Each is a file of this
 //! folder, with a function `run` that fails if anything was lost.
 
 mod chart;

@@ -27,9 +27,12 @@ impl Azurite {
     /// Starts it with its data and `azurite.log` in `folder`, and makes the container.
     ///
     /// # Errors
-    /// [`NotJudged`](crate::not_judged::NotJudged) if it is not installed, or if it does not start.
+    /// [`NotRun`](crate::not_run::NotRun) if it is not installed, or if it does not start.
     pub fn start(folder: &Path) -> Result<Azurite> {
-        let mut command = Command::new(binaries::azurite()?);
+        let mut command = Command::new(binaries::installed(
+            "azurite",
+            "node_modules/.bin/azurite-blob",
+        )?);
         std::fs::create_dir_all(folder)?;
         let (port, log) = (free_port()?, folder.join("azurite.log"));
         let output = File::create(&log)?;

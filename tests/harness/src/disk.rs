@@ -5,7 +5,9 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
+
+use crate::not_run::NotRun;
 
 /// Returns the content of all files in a folder.
 pub fn contents(folder: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
@@ -33,7 +35,8 @@ impl SmallDisk {
         mount(
             &["-t", "tmpfs", "-o", &format!("size={size}"), "tmpfs"],
             folder,
-        )?;
+        )
+        .context(NotRun::because("no small disk can be mounted"))?;
         Ok(Self {
             folder: folder.to_owned(),
         })

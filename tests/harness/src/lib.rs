@@ -49,7 +49,7 @@ pub mod http2;
 pub mod leader_kills;
 pub mod member_files;
 pub mod native;
-pub mod not_judged;
+pub mod not_run;
 pub mod page_cache;
 pub mod pages;
 pub mod parallel;
@@ -60,9 +60,9 @@ pub mod stored_data;
 pub mod usage;
 pub mod users;
 pub mod users_and_roles;
-pub mod writers;
 
 mod any_call;
+mod cases;
 mod client;
 mod cluster;
 mod load;
@@ -74,12 +74,12 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 
 pub use any_call::Messages;
+pub use cases::Cases;
 pub use client::Client;
 pub use cluster::{Cluster, Membership};
-pub use load::unique_key;
 pub use load::{Endpoints, Load, Workload, Written};
 pub use network_faults::{Faults, NetworkFaults};
 pub use ports::free_port;
@@ -106,22 +106,37 @@ fn without_proxy(command: &mut Command) -> &mut Command {
     command
 }
 
-/// Runs this program again in a network namespace of its own, where all ports are free. Its last
-/// argument is then `--is-alone`.
+/// Runs the program in its next argument with a network and mounts of its own. All ports are free
+/// there, and nothing outlives it.
 ///
 /// # Errors
-/// When it fails there, or the system allows no such network.
+/// [`not_run::NotRun`] if the system allows no such namespaces.
+pub fn alone() -> Result<Command> {
+    let args = [
+        "--user",
+        "--map-root-user",
+        "--net",
+        "--mount",
+        "sh",
+        "-c",
+        ALONE,
+        "sh",
+    ];
+    programs::tool("unshare".as_ref(), &[&args[..], &["true"]].concat())
+        .context(not_run::NotRun::because("no namespaces can be made"))?;
+    let mut command = Command::new("unshare");
+    without_proxy(&mut command).args(args);
+    Ok(command)
+}
+
+/// Runs this program again, [`alone`]. Its last argument is then `--is-alone`.
 pub fn run_alone() -> Result<()> {
-    let status = without_proxy(&mut Command::new("unshare"))
-        .args(["--user", "--map-root-user", "--net"])
-        .args(["sh", "-c", ALONE, "sh"])
+    let status = alone()?
         .arg(std::env::current_exe()?)
         .args(std::env::args_os().skip(1))
         .arg("--is-alone")
-        .status()
-        .context("run unshare")?;
-    ensure!(status.success(), "it failed in a network of its own");
-    Ok(())
+        .status()?;
+    not_run::result_of("the suite", status)
 }
 
 /// Runs a test in a folder of its own, which is kept if the test fails.

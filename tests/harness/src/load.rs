@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use ferrod_proto::etcdserverpb::{PutRequest, RangeRequest};
+use ferrod_proto::etcdserverpb::{PutRequest, PutResponse, RangeRequest};
 use tokio::task::JoinSet;
 use tonic::{Code, Status};
 
@@ -80,6 +80,7 @@ struct Shared {
     acknowledged: AtomicU64,
     /// The last acknowledged write, and the longest time between two, of all clients together.
     gap: Mutex<(Option<Instant>, Duration)>,
+    errors: Mutex<Vec<String>>,
 }
 
 impl Default for Load {
@@ -89,6 +90,7 @@ impl Default for Load {
             stop: AtomicBool::new(false),
             acknowledged: AtomicU64::new(0),
             gap: Mutex::default(),
+            errors: Mutex::default(),
         };
         Self {
             clients: JoinSet::new(),
@@ -135,6 +137,41 @@ impl Load {
         self.clients.spawn(worker.work());
     }
 
+    /// Starts one more client that writes unique keys, and sends them in its own way. `client` is
+    /// a part of each key.
+    pub fn add_writer<F>(
+        &mut self,
+        client: usize,
+        pause: Duration,
+        send: impl Fn(PutRequest) -> F + Send + 'static,
+    ) where
+        F: Future<Output = Result<PutResponse>> + Send,
+    {
+        let shared = Arc::clone(&self.shared);
+        self.clients.spawn(async move {
+            let mut operations = Vec::new();
+            while !shared.is_stopped() {
+                let (put, called) = (
+                    unique_put(client, operations.len() as u64),
+                    shared.nanoseconds(),
+                );
+                let sent = send(put.clone()).await;
+                let sent = sent.map_err(|error| lock(&shared.errors).push(format!("{error:#}")));
+                let outcome = sent
+                    .map(Response::Put)
+                    .map_or(Outcome::Unknown, Outcome::Answered);
+                operations.push(shared.ended(client as u64, Request::Put(put), called, outcome));
+                rest(pause).await;
+            }
+            operations
+        });
+    }
+
+    /// The errors that such writers have met so far.
+    pub fn errors(&self) -> Vec<String> {
+        lock(&self.shared.errors).clone()
+    }
+
     /// Sends a single request in addition to those of the clients.
     ///
     /// # Errors
@@ -168,7 +205,8 @@ impl Load {
         let progress = poll(PATIENCE, async || {
             (self.acknowledged() >= enough).then_some(())
         });
-        progress.await.context("writes are not acknowledged")
+        let reason = || format!("writes are not acknowledged: {:?}", self.errors().pop());
+        progress.await.with_context(reason)
     }
 
     /// Ends the work, and returns all operations.
@@ -217,6 +255,10 @@ impl Shared {
             Ok(Err(status)) => failure(&status),
             Err(_) => Outcome::Unknown,
         };
+        self.ended(number, request, called, outcome)
+    }
+
+    fn ended(&self, number: u64, request: Request, called: u64, outcome: Outcome) -> Operation {
         if let Outcome::Answered(Response::Put(_) | Response::Txn(_)) = outcome {
             self.count_write();
         }
@@ -285,12 +327,16 @@ impl<W: Workload> Worker<W> {
             if !is_answered {
                 return;
             }
-            let pause = self.workload.pause();
-            // Even a sleep of no time takes a millisecond.
-            if !pause.is_zero() {
-                tokio::time::sleep(pause).await;
-            }
+            rest(self.workload.pause()).await;
         }
+    }
+}
+
+/// Even a sleep of no time would take a millisecond.
+async fn rest(pause: Duration) {
+    match pause.is_zero() {
+        true => tokio::task::coop::consume_budget().await,
+        false => tokio::time::sleep(pause).await,
     }
 }
 
@@ -304,13 +350,8 @@ struct UniqueKeys {
 
 impl Workload for UniqueKeys {
     fn next(&mut self) -> Request {
-        let key = unique_key(self.client, self.next);
         self.next += 1;
-        Request::Put(PutRequest {
-            key: key.clone().into(),
-            value: key.into(),
-            ..PutRequest::default()
-        })
+        Request::Put(unique_put(self.client, self.next - 1))
     }
 
     fn pause(&mut self) -> Duration {
@@ -318,9 +359,14 @@ impl Workload for UniqueKeys {
     }
 }
 
-/// The key number `n` of a client.
-pub fn unique_key(client: usize, n: u64) -> String {
-    format!("{PREFIX}{client}/{n:08}")
+/// The put number `n` of a client.
+fn unique_put(client: usize, n: u64) -> PutRequest {
+    let key = format!("{PREFIX}{client}/{n:08}");
+    PutRequest {
+        key: key.clone().into(),
+        value: key.into(),
+        ..PutRequest::default()
+    }
 }
 
 /// Keys that were written once, and keys that may have been.

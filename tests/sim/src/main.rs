@@ -16,11 +16,5 @@ struct Cli {
 }
 
 fn main() -> ExitCode {
-    match ferrod_sim::run(&Cli::parse().options) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("{error:#}");
-            ExitCode::FAILURE
-        }
-    }
+    ferrod_harness::not_run::exit_code(ferrod_sim::run(&Cli::parse().options))
 }

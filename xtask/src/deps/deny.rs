@@ -13,7 +13,7 @@ use crate::{install, shell};
 /// # Errors
 /// If a rule is violated.
 pub(super) fn check(root: &Path) -> Result<()> {
-    let program = install::cargo_deny(root)?;
+    let program = install::program(root, "deny", "cargo-deny")?;
     shell::run(deny(&program, root).args(["check", "bans", "licenses", "sources"]))
 }
 
@@ -22,7 +22,7 @@ pub(super) fn check(root: &Path) -> Result<()> {
 /// # Errors
 /// If one has; [`NotRun`] if the database of advisories is out of reach.
 pub(crate) fn advisories(root: &Path) -> Result<()> {
-    let program = install::cargo_deny(root)?;
+    let program = install::program(root, "deny", "cargo-deny")?;
     fetch_and_check(|| deny(&program, root))
 }
 

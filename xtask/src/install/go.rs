@@ -11,21 +11,11 @@ use anyhow::{Context, Result};
 
 use crate::shell;
 
-/// The programs of etcd, and their packages.
-const ETCD: [(&str, &str); 3] = [
-    ("etcd", "go.etcd.io/etcd/server/v3"),
-    ("etcdctl", "go.etcd.io/etcd/etcdctl/v3"),
-    ("etcdutl", "go.etcd.io/etcd/etcdutl/v3"),
-];
-
-/// The oldest and the newest releases of each version that can be in a cluster with ferrod.
-pub(crate) const ETCD_PEERS: [&str; 4] = ["3.6.4", "3.6.18", "3.7.1", "3.7.5"];
-
 /// The module of etcd's own tests.
 const ETCD_TESTS: &str = "go.etcd.io/etcd/tests/v3";
 
 /// The program that simulates nodes, with its version.
-const KWOK: &str = "sigs.k8s.io/kwok/cmd/kwok@v0.8.0";
+pub(super) const KWOK: &str = "sigs.k8s.io/kwok/cmd/kwok@v0.8.0";
 
 /// The module of Rook, with its version.
 pub(super) const ROOK: &str = "github.com/rook/rook@v1.18.5";
@@ -33,62 +23,29 @@ pub(super) const ROOK: &str = "github.com/rook/rook@v1.18.5";
 /// The module of cert-manager, with its version.
 pub(super) const CERT_MANAGER: &str = "github.com/cert-manager/cert-manager@v1.19.1";
 
-/// Builds etcd into `folder`. The first time takes about two minutes of processor time.
-pub(super) fn install_etcd(root: &Path, folder: &Path) -> Result<()> {
-    let source = root.join("tests/go/etcd");
-    ETCD.iter()
-        .try_for_each(|(program, package)| build(&source, &folder.join(program), package))
-}
-
-/// Builds the server and the client of etcd 3.5 into `folder`.
-pub(super) fn install_etcd_3_5(root: &Path, folder: &Path) -> Result<()> {
-    let source = root.join("tests/go/etcd-3.5");
-    let [server, client, _] = ETCD;
-    [server, client]
-        .iter()
-        .try_for_each(|(program, package)| build(&source, &folder.join(program), package))
-}
-
-/// Builds the server of etcd 3.6 and its tool for files into `folder`.
-pub(super) fn install_etcd_3_6(root: &Path, folder: &Path) -> Result<()> {
-    let source = root.join("tests/go/etcd-3.6");
-    let [server, _, utility] = ETCD;
-    [server, utility]
-        .iter()
-        .try_for_each(|(program, package)| build(&source, &folder.join(program), package))
-}
-
-/// Builds the server and the tool for files of each of [`ETCD_PEERS`] into a folder in `folder`.
-pub(super) fn install_etcd_peers(root: &Path, folder: &Path) -> Result<()> {
-    let [server, _, utility] = ETCD;
-    for version in ETCD_PEERS {
-        let source = root.join("tests/go/etcd-peers").join(version);
-        for (program, package) in [server, utility] {
-            build(&source, &folder.join(version).join(program), package)?;
-        }
+/// Builds the server of the etcd in `source` into `folder`, and these other programs.
+pub(super) fn install_etcd(source: &Path, folder: &Path, others: &[&str]) -> Result<()> {
+    build(source, &folder.join("etcd"), "go.etcd.io/etcd/server/v3")?;
+    for program in others {
+        let package = format!("go.etcd.io/etcd/{program}/v3");
+        build(source, &folder.join(program), &package)?;
     }
     Ok(())
 }
 
 /// Builds the test programs into `folder`: for clientv3, and for the client of the v2 API.
-pub(super) fn install(root: &Path, folder: &Path) -> Result<()> {
+pub(super) fn install_clients(root: &Path, folder: &Path) -> Result<()> {
     build(&root.join("tests/go"), &folder.join("client"), ".")?;
     let source = root.join("tests/go/directories");
     build(&source, &folder.join("directories"), ".")
 }
 
-/// Builds etcd's checker of histories into `folder`.
-pub(super) fn install_judge(root: &Path, folder: &Path) -> Result<()> {
-    build(&root.join("tests/go/judge"), &folder.join("judge"), ".")
-}
-
 /// Compiles etcd's end-to-end tests into `folder`, and copies the certificates that they need.
-pub(super) fn install_processes(root: &Path, folder: &Path) -> Result<()> {
-    let source = root.join("tests/go/processes");
+pub(super) fn install_processes(source: &Path, folder: &Path) -> Result<()> {
     for package in ["common", "e2e"] {
         shell::run(
             Command::new("go")
-                .current_dir(&source)
+                .current_dir(source)
                 .args([
                     "test",
                     "-c",
@@ -106,30 +63,24 @@ pub(super) fn install_processes(root: &Path, folder: &Path) -> Result<()> {
     }
     let module = shell::output(
         Command::new("go")
-            .current_dir(&source)
+            .current_dir(source)
             .args(["list", "-m", "-f", "{{.Dir}}", ETCD_TESTS]),
     )?;
     let fixtures = Path::new(module.trim()).join("fixtures");
     shell::run(Command::new("cp").arg("-R").arg(fixtures).arg(folder))
 }
 
-/// Builds a program in `tests/go` that is, or uses, the software `name`, into `folder/bin`.
-pub(super) fn install_user(root: &Path, name: &str, folder: &Path) -> Result<()> {
-    let source = root.join("tests/go").join(name);
-    build(&source, &folder.join("bin").join(name), ".")
-}
-
-/// Builds kwok, which simulates the nodes of Kubernetes, into `folder/bin`.
-pub(super) fn install_kwok(folder: &Path) -> Result<()> {
+/// Builds a published program into `folder/bin`.
+pub(super) fn install(folder: &Path, package: &str) -> Result<()> {
     shell::run(
         Command::new("go")
-            .args(["install", "-trimpath", "-ldflags=-s -w", KWOK])
+            .args(["install", "-trimpath", "-ldflags=-s -w", package])
             .env("GOBIN", std::path::absolute(folder.join("bin"))?),
     )
 }
 
 /// Copies Rook's manifests into `folder`. They are a part of its module.
-pub(super) fn install_rook(folder: &Path) -> Result<()> {
+pub(super) fn install_rook(folder: &Path, module: &str) -> Result<()> {
     let names = [
         "crds.yaml",
         "common.yaml",
@@ -137,16 +88,16 @@ pub(super) fn install_rook(folder: &Path) -> Result<()> {
         "operator.yaml",
         "cluster.yaml",
     ];
-    copy_files(ROOK, "deploy/examples", &names, folder)
+    copy_files(module, "deploy/examples", &names, folder)
 }
 
 /// Copies the definitions of certificates and their issuers into `folder`.
-pub(super) fn install_cert_manager(folder: &Path) -> Result<()> {
+pub(super) fn install_cert_manager(folder: &Path, module: &str) -> Result<()> {
     let names = [
         "cert-manager.io_certificates.yaml",
         "cert-manager.io_issuers.yaml",
     ];
-    copy_files(CERT_MANAGER, "deploy/crds", &names, folder)
+    copy_files(module, "deploy/crds", &names, folder)
 }
 
 fn copy_files(module: &str, from: &str, names: &[&str], to: &Path) -> Result<()> {
@@ -165,13 +116,14 @@ fn copy_files(module: &str, from: &str, names: &[&str], to: &Path) -> Result<()>
     Ok(())
 }
 
-fn build(source: &Path, program: &Path, package: &str) -> Result<()> {
+pub(super) fn build(source: &Path, program: &Path, package: &str) -> Result<()> {
     shell::run(
         Command::new("go")
             .current_dir(source)
             // Without paths and symbols, like etcd's own releases.
             .args(["build", "-mod=readonly", "-trimpath", "-ldflags=-s -w"])
-            .arg("-o")
+            // With the commit, each clone would link them again.
+            .args(["-buildvcs=false", "-o"])
             .arg(program)
             .arg(package),
     )

@@ -11,6 +11,14 @@ use crate::shell;
 pub(super) const CLIENTS: &str = "etcd3@1.1.2 node-etcd@7.0.0";
 /// The last version that runs on Node 20.
 pub(super) const AZURITE: &str = "azurite@3.35.0";
+/// What drives the browser, and checks accessibility.
+pub(super) const BROWSER: &str = include_str!("../../../tests/browser/package.json");
+
+/// Installs the dependencies in the text of a `package.json`.
+pub(super) fn install_manifest(folder: &Path, manifest: &str) -> Result<()> {
+    std::fs::write(folder.join("package.json"), manifest)?;
+    install(folder, "")
+}
 
 /// Installs the packages.
 pub(super) fn install(folder: &Path, packages: &str) -> Result<()> {
@@ -27,6 +35,6 @@ pub(super) fn install(folder: &Path, packages: &str) -> Result<()> {
             .arg("--ignore-scripts")
             .arg("--prefix")
             .arg(folder)
-            .args(packages.split(' ')),
+            .args(packages.split_whitespace()),
     )
 }

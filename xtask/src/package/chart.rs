@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 
 use super::VERSION;
-use crate::install::{self, Tool};
+use crate::install;
 use crate::shell;
 
 /// The manifests, and the templates that they come from.
@@ -99,7 +99,7 @@ const REFUSED: [(&str, &str); 13] = [
 
 /// Checks the chart and packs it.
 pub(super) fn build(root: &Path, folder: &Path) -> Result<PathBuf> {
-    let program = install::program(root, Tool::Helm, "helm")?;
+    let program = install::program(root, "helm", "helm")?;
     let helm = |args: &[&str]| {
         let mut helm = Command::new(&program);
         helm.current_dir(root.join("deploy")).args(args);

@@ -13,7 +13,7 @@ use flate2::write::GzEncoder;
 
 use super::programs::{LINKS, Programs, architecture};
 use super::{VERSION, empty_folder, licences, monitoring, source_time};
-use crate::{e2e, first_put, shell};
+use crate::{e2e, first_put, install, shell};
 
 /// Files of the tree, and their places in the package.
 const FILES: [(&str, &str); 7] = [
@@ -49,6 +49,7 @@ const RELEASE: &str = "bookworm";
 
 /// Builds the package and tries it.
 pub(super) fn build(root: &Path, programs: &Programs, folder: &Path) -> Result<PathBuf> {
+    install::ensure(root, "debian")?;
     monitoring::check(root)?;
     let files = empty_folder(folder.join("deb"))?;
     fill(root, programs, &files)?;
@@ -93,8 +94,7 @@ fn fill(root: &Path, programs: &Programs, files: &Path) -> Result<()> {
         std::os::unix::fs::symlink(format!("../../bin/{program}"), links.join(name))?;
     }
     // Man pages and completion scripts.
-    shell::run(&mut e2e::build(root))?;
-    shell::run(Command::new(shell::target(root).join("debug/reference")).arg(files))?;
+    shell::run(e2e::program(root, "reference")?.arg(files))?;
     let docs = files.join("usr/share/doc/ferrod");
     write_compressed(&docs.join("licences"), licences::collect(root)?.as_bytes())?;
     let changes = std::fs::read(root.join("CHANGELOG.md"))?;
@@ -142,10 +142,6 @@ fn write_compressed(path: &Path, text: &[u8]) -> Result<()> {
 
 /// Lets systemd read the units, and say how well they protect the system.
 fn verify_units(files: &Path) -> Result<()> {
-    if !has("systemd-analyze") {
-        println!("the units are not verified, because there is no systemd-analyze");
-        return Ok(());
-    }
     let mut verify = Command::new("systemd-analyze");
     verify.args(["verify", "--man=no"]);
     for name in [
@@ -173,10 +169,6 @@ fn verify_units(files: &Path) -> Result<()> {
 
 /// Lets man format the pages, and fails if it warns.
 fn verify_manuals(files: &Path) -> Result<()> {
-    if !has("man") {
-        println!("the man pages are not verified, because there is no man");
-        return Ok(());
-    }
     for section in std::fs::read_dir(files.join("usr/share/man"))? {
         let pages = std::fs::read_dir(section?.path())?;
         let pages: Result<Vec<_>, _> = pages.map(|page| Ok::<_, Error>(page?.path())).collect();
@@ -189,17 +181,9 @@ fn verify_manuals(files: &Path) -> Result<()> {
     Ok(())
 }
 
-fn has(program: &str) -> bool {
-    shell::output(Command::new(program).arg("--version")).is_ok()
-}
-
 /// Installs the package in a new Debian system, starts the programs, removes the package, and
 /// checks that only data are left.
 fn install_and_remove(package: &Path) -> Result<()> {
-    if !has("mmdebstrap") {
-        println!("the package is not installed for a test, because there is no mmdebstrap");
-        return Ok(());
-    }
     let name = package.file_name().unwrap_or_default().to_string_lossy();
     let within = |script: &str| format!("--customize-hook=chroot \"$1\" sh -euxc '{script}'");
     let mut debian = Command::new("mmdebstrap");

@@ -6,12 +6,12 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use crate::install::{self, Tool};
+use crate::install;
 use crate::shell;
 
 /// Checks the syntax of the rules, and runs their tests.
 pub(super) fn check(root: &Path) -> Result<()> {
-    let promtool = install::program(root, Tool::Prometheus, "promtool")?;
+    let promtool = install::program(root, "prometheus", "promtool")?;
     let folder = root.join("deploy/prometheus");
     for args in [
         ["check", "rules", "alerts.yaml"],

@@ -6,10 +6,10 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 
 use super::empty_folder;
-use crate::shell;
+use crate::{shell, sim};
 
 /// The benchmark kills its members, so their counters live in mapped files. Those cannot hold values,
 /// such as the targets of calls.
@@ -27,21 +27,21 @@ const TRAINING: [&str; 3] = [
     "--members=1,3 --only=put-many,put-one,put-json,get-serializable,keep-alive,watch --seconds=1 --runs=1 --scale=0.1",
 ];
 
-/// Builds the server, trains it, and builds it again. `build` takes flags for the compiler, and
-/// writes `server`.
+/// Builds the server, trains it, and builds it again with the client. `build` takes a package and
+/// flags for the compiler, and writes `server`.
 pub(super) fn build_trained(
     root: &Path,
     server: &Path,
-    build: impl Fn(&[&str]) -> Result<()>,
+    build: impl Fn(&str, &[&str]) -> Result<()>,
 ) -> Result<()> {
     let mut merge = Command::new(profdata(root)?);
     let target = shell::target(root);
     let counters = empty_folder(target.join("packages/counters"))?;
     let profile = target.join("packages/ferrod.profdata");
-    build(&RECORDING)?;
-    shell::run(shell::cargo(root).args(["build", "--release", "--package=ferrod-bench"]))?;
+    build("ferrod", &RECORDING)?;
+    let bench = sim::build(root)?.join("bench");
     for args in TRAINING {
-        let mut bench = Command::new(target.join("release/bench"));
+        let mut bench = Command::new(&bench);
         bench.args(args.split(' ')).arg("--peer=none");
         bench.env("LLVM_PROFILE_FILE", counters.join("%p%c.profraw"));
         shell::run(bench.env("FERROD_BIN", server))?;
@@ -50,7 +50,10 @@ pub(super) fn build_trained(
     merge.args(["merge", "--sparse", "--output"]);
     shell::run(merge.arg(&profile).arg(&counters))?;
     std::fs::remove_dir_all(counters)?;
-    build(&[&format!("-Cprofile-use={}", profile.display()), NO_VALUES])
+    let flags = [&format!("-Cprofile-use={}", profile.display()), NO_VALUES];
+    build("ferrod", &flags)?;
+    // With other flags, the crates that the two share would be compiled a third time.
+    build("ferroctl", &flags)
 }
 
 /// The program that merges counters. It must be of the compiler's release.
@@ -58,10 +61,5 @@ fn profdata(root: &Path) -> Result<PathBuf> {
     let mut rustc = Command::new("rustc");
     rustc.current_dir(root).args(["--print", "target-libdir"]);
     let libraries = PathBuf::from(shell::output(&mut rustc)?.trim());
-    let program = libraries.with_file_name("bin").join("llvm-profdata");
-    ensure!(
-        program.exists(),
-        "packages need `rustup component add llvm-tools`"
-    );
-    Ok(program)
+    Ok(libraries.with_file_name("bin").join("llvm-profdata"))
 }

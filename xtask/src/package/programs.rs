@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail, ensure};
 
-use super::{empty_folder, profile};
-use crate::shell;
+use super::profile;
+use crate::{install, shell};
 
 /// The server and the client, in one folder.
 pub(super) struct Programs {
@@ -24,11 +24,11 @@ pub(super) const LINKS: [(&str, &str); 3] = [
 ];
 
 impl Programs {
-    /// Copies the programs without debug information to `folder/programs`. Builds them, unless
+    /// Copies the programs without debug information to `folder`. Builds them, unless
     /// `ready` is a folder that has them.
     pub(super) fn prepare(root: &Path, folder: &Path, ready: Option<&Path>) -> Result<Programs> {
         let source = ready.map_or_else(|| build(root), |ready| Ok(ready.to_owned()))?;
-        let folder = empty_folder(folder.join("programs"))?;
+        std::fs::create_dir_all(folder)?;
         for name in ["ferrod", "ferroctl"] {
             let mut strip = Command::new("strip");
             strip.arg("-o").arg(folder.join(name));
@@ -36,6 +36,7 @@ impl Programs {
         }
         let ferrod = folder.join("ferrod");
         let are_static = is_static(&std::fs::read(&ferrod)?);
+        ensure!(are_static || ready.is_some(), "the server is not static");
         if !are_static {
             println!(
                 "the packages are not tried on their own, because these programs need libraries of this machine"
@@ -54,6 +55,7 @@ fn build(root: &Path) -> Result<PathBuf> {
     if !cfg!(target_os = "linux") {
         bail!("packages are for Linux, and can only be built there");
     }
+    install::ensure(root, "musl")?;
     let target = format!("{}-unknown-linux-musl", std::env::consts::ARCH);
     let folder = shell::target(root).join(&target).join("release");
     let build = |package: &str, flags: &[&str]| {
@@ -65,12 +67,9 @@ fn build(root: &Path) -> Result<PathBuf> {
             .chain(flags.iter().copied())
             .collect();
         cargo.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f"));
-        shell::run(cargo.args(["--package", package])).with_context(|| {
-            format!("static programs need `rustup target add {target}`, and musl-gcc from the package musl-tools")
-        })
+        shell::run(cargo.args(["--package", package]))
     };
-    profile::build_trained(root, &folder.join("ferrod"), |flags| build("ferrod", flags))?;
-    build("ferroctl", &[])?;
+    profile::build_trained(root, &folder.join("ferrod"), build)?;
     Ok(folder)
 }
 

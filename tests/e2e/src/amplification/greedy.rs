@@ -21,7 +21,7 @@ const LENGTH: Duration = Duration::from_secs(1);
 /// # Errors
 /// With each flood that has ended its member, or cost another client a call, an event or a lease.
 pub fn greedy_clients(options: &Options) -> Result<usize> {
-    let program = Program::under_test(options.subject.as_deref())?;
+    let program = Program::ferrod()?;
     let program = with_memory(program, MEMORY_BYTES_MAX);
     let (mut faults, mut count) = (Vec::new(), 0);
     for case in demands::all() {

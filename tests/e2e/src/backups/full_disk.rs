@@ -15,13 +15,7 @@ pub(super) async fn leaves_nothing(ferroctl: &Path) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let disk = folder.path().join("disk");
     std::fs::create_dir(&disk)?;
-    let _disk = match SmallDisk::mount(&disk, "1m") {
-        Ok(mounted) => mounted,
-        Err(reason) => {
-            println!("no small disk can be mounted: {reason:#}");
-            return Ok(());
-        }
-    };
+    let _disk = SmallDisk::mount(&disk, "1m")?;
     let member = Setup::new(Program::ferrod()?, folder.path())?.start()?;
     let endpoint = member.setup().endpoint();
     let client = Client::connect(&endpoint).await?;

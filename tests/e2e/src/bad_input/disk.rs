@@ -12,17 +12,13 @@ use ferrod_proto::etcdserverpb::{
     CompactionRequest, DefragmentRequest, DeleteRangeRequest, StatusRequest,
 };
 
-use super::{Ended, Ground, check_kept, put};
+use super::{Ground, check_kept, put};
 
 /// Number of keys that exist before the fault.
 const KEYS: usize = 200;
 
-pub(super) fn foreign_directory(ground: &Ground) -> Result<Ended> {
-    let Ok(etcd) = ferrod_harness::binaries::etcd("etcd") else {
-        return Ok(Ended::Skipped(
-            "no etcd here: run `cargo xtask install etcd`".to_owned(),
-        ));
-    };
+pub(super) fn foreign_directory(ground: &Ground) -> Result<()> {
+    let etcd = ferrod_harness::binaries::etcd("etcd")?;
     let theirs = Setup::new(&etcd, &ground.path().join("member"))?;
     let member = theirs.start()?;
     fill(&member, 3)?;
@@ -36,10 +32,10 @@ pub(super) fn foreign_directory(ground: &Ground) -> Result<Ended> {
         before == contents(&theirs.data_dir())?,
         "the files of the other program were touched"
     );
-    Ok(Ended::Passed)
+    Ok(())
 }
 
-pub(super) fn directory_is_a_file(ground: &Ground) -> Result<Ended> {
+pub(super) fn directory_is_a_file(ground: &Ground) -> Result<()> {
     let setup = ground.setup()?;
     std::fs::write(setup.data_dir(), "a file")?;
     let output = ends(&mut setup.command())?;
@@ -48,12 +44,12 @@ pub(super) fn directory_is_a_file(ground: &Ground) -> Result<Ended> {
         std::fs::read_to_string(setup.data_dir())? == "a file",
         "the file was touched"
     );
-    Ok(Ended::Passed)
+    Ok(())
 }
 
 /// If synced data in the middle are damaged, the error names their place, and the file is not
 /// changed.
-pub(super) fn flipped_bit(ground: &Ground) -> Result<Ended> {
+pub(super) fn flipped_bit(ground: &Ground) -> Result<()> {
     let setup = ground.setup()?;
     let segment = stopped_with_log(&setup)?;
     let mut bytes = std::fs::read(&segment)?;
@@ -77,14 +73,14 @@ pub(super) fn flipped_bit(ground: &Ground) -> Result<Ended> {
         std::fs::read(&segment)? == bytes,
         "the damaged file was touched"
     );
-    Ok(Ended::Passed)
+    Ok(())
 }
 
 /// A segment of the only voter's log is missing, or two are exchanged. No other member knows what
 /// it contained.
 ///
 /// covers: D-05
-pub(super) fn lost_segment(ground: &Ground) -> Result<Ended> {
+pub(super) fn lost_segment(ground: &Ground) -> Result<()> {
     let setup = ground.setup()?;
     let wal = setup.data_dir().join("member/wal");
     let member = setup.start()?;
@@ -108,7 +104,7 @@ pub(super) fn lost_segment(ground: &Ground) -> Result<Ended> {
     swap(&segments[1], &segments[2])?;
     let mut member = setup.start()?;
     block_on(check_kept(&mut member, KEYS))?;
-    Ok(Ended::Passed)
+    Ok(())
 }
 
 /// Checks that a start fails with one of these words in its error, and does not change the log.
@@ -121,7 +117,7 @@ fn refuses_as_it_is(setup: &Setup, words: &[&str]) -> Result<()> {
 }
 
 /// A log that is cut in its middle has lost synced records: nothing may be served in their place.
-pub(super) fn cut_log(ground: &Ground) -> Result<Ended> {
+pub(super) fn cut_log(ground: &Ground) -> Result<()> {
     let setup = ground.setup()?;
     let segment = stopped_with_log(&setup)?;
     let bytes = std::fs::read(&segment)?;
@@ -146,22 +142,15 @@ pub(super) fn cut_log(ground: &Ground) -> Result<Ended> {
             "end of",
         ],
     )?;
-    Ok(Ended::Passed)
+    Ok(())
 }
 
 /// Fills a small disk until the member refuses writes. Then frees space, and counts the
 /// acknowledged writes.
-pub(super) fn full_disk(ground: &Ground) -> Result<Ended> {
+pub(super) fn full_disk(ground: &Ground) -> Result<()> {
     let folder = ground.path().join("member");
     std::fs::create_dir_all(&folder)?;
-    let disk = match SmallDisk::mount(&folder, "160m") {
-        Ok(disk) => disk,
-        Err(reason) => {
-            return Ok(Ended::Skipped(format!(
-                "no small disk can be mounted: {reason:#}"
-            )));
-        }
-    };
+    let disk = SmallDisk::mount(&folder, "160m")?;
     let setup = ground.setup()?;
     let mut member = setup.start()?;
     let acknowledged = block_on(fill_up(&member))?;
@@ -185,7 +174,7 @@ pub(super) fn full_disk(ground: &Ground) -> Result<Ended> {
     block_on(check_kept(&mut member, acknowledged))?;
     member.stop()?;
     drop(disk);
-    Ok(Ended::Passed)
+    Ok(())
 }
 
 /// Other programs have filled the disk completely. The member must start in any case, so that an
@@ -193,17 +182,10 @@ pub(super) fn full_disk(ground: &Ground) -> Result<Ended> {
 /// data. Only a defragmentation must wait, because it needs another file.
 ///
 /// covers: D-11
-pub(super) fn start_on_full_disk(ground: &Ground) -> Result<Ended> {
+pub(super) fn start_on_full_disk(ground: &Ground) -> Result<()> {
     let folder = ground.path().join("member");
     std::fs::create_dir_all(&folder)?;
-    let disk = match SmallDisk::mount(&folder, "64m") {
-        Ok(disk) => disk,
-        Err(reason) => {
-            return Ok(Ended::Skipped(format!(
-                "no small disk can be mounted: {reason:#}"
-            )));
-        }
-    };
+    let disk = SmallDisk::mount(&folder, "64m")?;
     let setup = ground.setup()?;
     let member = setup.start()?;
     for _version in 0..3 {
@@ -247,7 +229,7 @@ pub(super) fn start_on_full_disk(ground: &Ground) -> Result<Ended> {
     })?;
     member.stop()?;
     drop(disk);
-    Ok(Ended::Passed)
+    Ok(())
 }
 
 async fn compact(member: &Member) -> Result<()> {

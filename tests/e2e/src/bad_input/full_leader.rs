@@ -7,7 +7,7 @@ use ferrod_harness::pages;
 use ferrod_harness::{Client, Cluster, PATIENCE, Setup, block_on};
 use ferrod_proto::etcdserverpb::{LeaseGrantRequest, LeaseLeasesRequest};
 
-use super::{Ended, Ground};
+use super::Ground;
 
 /// More than the small disk takes.
 const PUTS_MAX: usize = 400;
@@ -18,16 +18,9 @@ const VALUE_BYTES: usize = 1 << 20;
 /// it has space.
 ///
 /// covers: D-11, P-A-09
-pub(super) fn hands_over(ground: &Ground) -> Result<Ended> {
+pub(super) fn hands_over(ground: &Ground) -> Result<()> {
     let mut cluster = Cluster::new(ground.program.clone(), ground.path(), 3)?;
-    let disk = match SmallDisk::mount(&ground.path().join("m1"), "220m") {
-        Ok(disk) => disk,
-        Err(reason) => {
-            return Ok(Ended::Skipped(format!(
-                "no small disk can be mounted: {reason:#}"
-            )));
-        }
-    };
+    let disk = SmallDisk::mount(&ground.path().join("m1"), "220m")?;
     block_on(async {
         cluster.start_all().await?;
         fill_up(&cluster).await?;
@@ -39,7 +32,7 @@ pub(super) fn hands_over(ground: &Ground) -> Result<Ended> {
         Ok(())
     })?;
     drop((cluster, disk));
-    Ok(Ended::Passed)
+    Ok(())
 }
 
 /// Puts through another member until the first one has no room, and some more.

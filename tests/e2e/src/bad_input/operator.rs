@@ -4,9 +4,9 @@ use anyhow::{Context, Result, ensure};
 use ferrod_harness::programs::{ends, refuses, text};
 use ferrod_harness::{Client, Setup, block_on};
 
-use super::{Ended, Ground, check_kept, put};
+use super::{Ground, check_kept, put};
 
-pub(super) fn unknown_flags(ground: &Ground) -> Result<Ended> {
+pub(super) fn unknown_flags(ground: &Ground) -> Result<()> {
     for flag in [
         "--no-such-flag",
         "-no-such-flag=1",
@@ -18,10 +18,10 @@ pub(super) fn unknown_flags(ground: &Ground) -> Result<Ended> {
     }
     let output = ends(ground.setup()?.command().arg("leftover"))?;
     refuses(&output, &["leftover"])?;
-    Ok(Ended::Passed)
+    Ok(())
 }
 
-pub(super) fn bad_values(ground: &Ground) -> Result<Ended> {
+pub(super) fn bad_values(ground: &Ground) -> Result<()> {
     for flag in [
         "--election-timeout=soon",
         "--quota-backend-bytes=much",
@@ -34,10 +34,10 @@ pub(super) fn bad_values(ground: &Ground) -> Result<Ended> {
         let (name, value) = flag[2..].split_once('=').context("a flag has a value")?;
         refuses(&output, &[name, value])?;
     }
-    Ok(Ended::Passed)
+    Ok(())
 }
 
-pub(super) fn port_in_use(ground: &Ground) -> Result<Ended> {
+pub(super) fn port_in_use(ground: &Ground) -> Result<()> {
     let setup = ground.setup()?;
     let _taken = std::net::TcpListener::bind(("127.0.0.1", setup.client_port()))?;
     let output = ends(&mut setup.command())?;
@@ -46,10 +46,10 @@ pub(super) fn port_in_use(ground: &Ground) -> Result<Ended> {
         text(&output).contains(&setup.client_port().to_string()),
         "the port is not named"
     );
-    Ok(Ended::Passed)
+    Ok(())
 }
 
-pub(super) fn two_on_one_directory(ground: &Ground) -> Result<Ended> {
+pub(super) fn two_on_one_directory(ground: &Ground) -> Result<()> {
     let setup = ground.setup()?;
     let mut member = setup.start()?;
     block_on(async {
@@ -62,5 +62,5 @@ pub(super) fn two_on_one_directory(ground: &Ground) -> Result<Ended> {
     let output = ends(&mut other.command())?;
     refuses(&output, &["lock", "in use", "another"])?;
     block_on(check_kept(&mut member, 1))?;
-    Ok(Ended::Passed)
+    Ok(())
 }

@@ -9,7 +9,7 @@ use ferrod_harness::usage::anonymous_memory;
 use ferrod_harness::{Client, Member, block_on};
 use tonic::Code;
 
-use super::{Ended, Ground, check_kept, put};
+use super::{Ground, check_kept, put};
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 /// Limit for the memory that a hostile connection may cost: far above all configured limits, and
@@ -44,14 +44,14 @@ fn send_raw(member: &Member, bytes: &[u8]) -> Result<Vec<u8>> {
 }
 
 /// Checks that the member still serves requests, and does not need much more memory.
-fn check_unharmed(mut member: Member, memory_before: u64) -> Result<Ended> {
+fn check_unharmed(mut member: Member, memory_before: u64) -> Result<()> {
     block_on(check_kept(&mut member, 1))?;
     let grown = anonymous_memory(member.pid())?.saturating_sub(memory_before);
     ensure!(grown < MEMORY_MAX, "it took {} MiB of memory", grown >> 20);
-    Ok(Ended::Passed)
+    Ok(())
 }
 
-pub(super) fn oversize_requests(ground: &Ground) -> Result<Ended> {
+pub(super) fn oversize_requests(ground: &Ground) -> Result<()> {
     let member = start(ground)?;
     let memory = anonymous_memory(member.pid())?;
     block_on(async {
@@ -88,7 +88,7 @@ pub(super) fn oversize_requests(ground: &Ground) -> Result<Ended> {
 }
 
 /// Keys may be any bytes, and names any text but an empty one.
-pub(super) fn odd_names_and_keys(ground: &Ground) -> Result<Ended> {
+pub(super) fn odd_names_and_keys(ground: &Ground) -> Result<()> {
     let member = start(ground)?;
     let memory = anonymous_memory(member.pid())?;
     block_on(async {
@@ -118,7 +118,7 @@ pub(super) fn odd_names_and_keys(ground: &Ground) -> Result<Ended> {
     check_unharmed(member, memory)
 }
 
-pub(super) fn garbage_bytes(ground: &Ground) -> Result<Ended> {
+pub(super) fn garbage_bytes(ground: &Ground) -> Result<()> {
     let member = start(ground)?;
     let memory = anonymous_memory(member.pid())?;
     let mut rng = fastrand::Rng::with_seed(7);
@@ -132,7 +132,7 @@ pub(super) fn garbage_bytes(ground: &Ground) -> Result<Ended> {
     check_unharmed(member, memory)
 }
 
-pub(super) fn garbage_frames(ground: &Ground) -> Result<Ended> {
+pub(super) fn garbage_frames(ground: &Ground) -> Result<()> {
     let member = start(ground)?;
     let memory = anonymous_memory(member.pid())?;
     let mut rng = fastrand::Rng::with_seed(8);
@@ -156,7 +156,7 @@ pub(super) fn garbage_frames(ground: &Ground) -> Result<Ended> {
     check_unharmed(member, memory)
 }
 
-pub(super) fn garbage_http(ground: &Ground) -> Result<Ended> {
+pub(super) fn garbage_http(ground: &Ground) -> Result<()> {
     let member = start(ground)?;
     let memory = anonymous_memory(member.pid())?;
     let long = "x".repeat(4 << 20);
@@ -195,7 +195,7 @@ pub(super) fn garbage_http(ground: &Ground) -> Result<Ended> {
 }
 
 /// Headers without end: one block of many megabytes in CONTINUATION frames.
-pub(super) fn header_flood(ground: &Ground) -> Result<Ended> {
+pub(super) fn header_flood(ground: &Ground) -> Result<()> {
     let member = start(ground)?;
     let memory = anonymous_memory(member.pid())?;
     for end_of_headers in [0, 4] {
@@ -219,7 +219,7 @@ pub(super) fn header_flood(ground: &Ground) -> Result<Ended> {
 }
 
 /// Sends requests that are cancelled immediately.
-pub(super) fn reset_flood(ground: &Ground) -> Result<Ended> {
+pub(super) fn reset_flood(ground: &Ground) -> Result<()> {
     let member = start(ground)?;
     let memory = anonymous_memory(member.pid())?;
     let mut socket = connect(&member)?;
@@ -238,7 +238,7 @@ pub(super) fn reset_flood(ground: &Ground) -> Result<Ended> {
     check_unharmed(member, memory)
 }
 
-pub(super) fn silent_connections(ground: &Ground) -> Result<Ended> {
+pub(super) fn silent_connections(ground: &Ground) -> Result<()> {
     let member = start(ground)?;
     let memory = anonymous_memory(member.pid())?;
     let mut open = Vec::new();

@@ -3,14 +3,14 @@
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use ferrod_harness::not_judged;
+use ferrod_harness::not_run;
 use ferrod_tests::continuous_backup::any_revision;
 use ferrod_tests::released;
 use ferrod_tests::{
     amplification, backups, bad_input, beside_etcd, chains, clients, cluster, crash, damage,
-    dashboard, differential, directories, discovery, drill, failover, from_etcd, gateway, in_place,
-    interop, joining, judges, kubernetes, life_cycle, manual, members, members_file, mixed,
-    neighbours, operation, pods, proxies, same_log, script, tls, undo, upgrade, upkeep, users,
+    dashboard, differential, directories, discovery, failover, from_etcd, gateway, in_place,
+    interop, judges, kubernetes, life_cycle, manual, members_file, mixed, neighbours, operation,
+    pods, proxies, same_log, script, tls, undo, upgrade, upkeep, users,
 };
 
 /// Whole processes against real etcd and real clients.
@@ -35,9 +35,6 @@ enum Suite {
     ShrinkKills,
     /// Members that die, stand still and lose each other, judged by what their clients were told
     Cluster(cluster::Options),
-    /// All members lose their data, and a backup brings everything back, by the commands of an
-    /// operator
-    Drill(drill::Options),
     /// Real etcd restores the backups of ferrod and serves the same data
     Backups(backups::Options),
     /// Random histories are shipped to a bucket, and any revision comes back, in ferrod and in etcd
@@ -51,13 +48,11 @@ enum Suite {
     /// The JSON gateway gives the same responses as that of etcd
     Gateway(gateway::Options),
     /// Etcd stops at the directory of ferrod, and applies the entry of a level to no effect
-    BesideEtcd(beside_etcd::Options),
+    BesideEtcd,
     /// Ferrod and real etcds in one cluster: replacement both ways, requests, and differences
     Mixed(mixed::Options),
     /// Members whose files are damaged heal from the others
     Damage(damage::Options),
-    /// Members reach their cluster, and found no second one
-    Joining(joining::Options),
     /// The dashboard does in a real browser what people expect
     Dashboard(dashboard::Options),
     /// The leader is killed again and again, and clients at other members notice nothing but a
@@ -66,7 +61,7 @@ enum Suite {
     /// Connections between members are reset again and again, and there is no election
     Resets(failover::resets::Options),
     /// A cluster of the last release is rolled forward and back while clients write
-    Upgrade(upgrade::Options),
+    Upgrade,
     /// Backups and data directories of a real etcd become members of ferrod with the same content
     FromEtcd(from_etcd::Options),
     /// Members of a real etcd become ferrod in place and go back, with kills in the middle
@@ -77,8 +72,6 @@ enum Suite {
     Mishaps(life_cycle::mishaps::Options),
     /// The commands in the pages of the manual do what the pages say
     Manual(manual::Options),
-    /// A cluster grows and shrinks under load and loses nothing
-    Members(members::Options),
     /// With a members file, members join and replace themselves, and only a person gives up data
     MembersFile(members_file::Options),
     /// A million leases end at once, and all members compact, defragment and send backups; writers
@@ -87,7 +80,7 @@ enum Suite {
     /// One client does its worst, and eight others do not notice
     Neighbours(neighbours::Options),
     /// Clients behind the gateway and the gRPC proxy, the real etcdctl among them
-    Proxies(proxies::Options),
+    Proxies,
     /// The members of `deploy/kubernetes` form a cluster, started as Kubernetes does
     Pods(pods::Options),
     /// Records what etcd 3.4 answers to requests of its v2 API
@@ -97,7 +90,7 @@ enum Suite {
     /// Random requests and waits of the v2 API give the same as in etcd 3.4, and are migrated
     BesideV2(directories::BesideOptions),
     /// Members and a client find each other by DNS, and members by a discovery service
-    Discovery(discovery::Options),
+    Discovery,
     /// The real etcd passes ferrod's tests of metrics, traces and pings
     Operation,
     /// Certificates of all origins, with ferrod and etcd, ferroctl and etcdctl
@@ -113,7 +106,7 @@ enum Suite {
     /// ferroctl does the same on etcd and on ferrod as the real etcdctl on etcd
     Ferroctl(script::Options),
     /// ferroctl and the real etcdctl wait for the same locks and make the same mirrors
-    Interop(interop::Options),
+    Interop,
     /// Etcd's own tests of whole processes, with ferrod and ferroctl under the names of its
     /// programs
     Judges(judges::Options),
@@ -125,14 +118,7 @@ enum Suite {
 }
 
 fn main() -> ExitCode {
-    match run(Cli::parse().suite) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            // Without a backtrace: where the test noticed says nothing about the server.
-            eprintln!("{error:#}");
-            not_judged::exit_code(&error)
-        }
-    }
+    not_run::exit_code(run(Cli::parse().suite))
 }
 
 fn run(suite: Suite) -> anyhow::Result<()> {
@@ -146,24 +132,22 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::Backups(options) => backups::run(&options),
         Suite::AnyRevision(options) => any_revision::run(&options),
         Suite::Undo(options) => undo::run(&options),
-        Suite::Drill(options) => drill::run(&options),
         Suite::Fill(options) => kubernetes::run(&options),
         Suite::BadInput(options) => bad_input::run(&options),
         Suite::Amplification(options) => amplification::run(&options),
-        Suite::BesideEtcd(options) => beside_etcd::run(&options),
+        Suite::BesideEtcd => beside_etcd::run(),
         Suite::Mixed(options) => mixed::run(&options),
         Suite::Clients(options) => clients::run(&options),
         Suite::Gateway(options) => gateway::run(&options),
         Suite::Etcdctl(options) => script::etcdctl_on_ferrod(&options),
         Suite::Ferroctl(options) => script::ferroctl_on_both(&options),
-        Suite::Interop(options) => interop::run(&options),
+        Suite::Interop => interop::run(),
         Suite::Judges(options) => judges::run(&options),
         Suite::Damage(options) => damage::run(&options),
-        Suite::Joining(options) => joining::run(&options),
         Suite::Dashboard(options) => dashboard::run(&options),
         Suite::Failover(options) => failover::run(&options),
         Suite::Resets(options) => failover::resets::run(&options),
-        Suite::Upgrade(options) => upgrade::run(&options),
+        Suite::Upgrade => upgrade::run(),
         Suite::FromEtcd(options) => from_etcd::run(&options),
         Suite::InPlace(options) => in_place::run(&options),
         Suite::Operation => operation::run_on_etcd(),
@@ -173,14 +157,13 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::Chains(options) => chains::run(&options),
         Suite::ServerNames => tls::server_names(),
         Suite::Manual(options) => manual::run(&options),
-        Suite::Members(options) => members::run(&options),
         Suite::MembersFile(options) => members_file::run(&options),
         Suite::Directories(options) => directories::run(&options),
         Suite::RecordRelease(options) => released::record(&options),
         Suite::BesideV2(options) => directories::run_beside(&options),
-        Suite::Discovery(options) => discovery::run(&options),
+        Suite::Discovery => discovery::run(),
         Suite::Pods(options) => pods::run(&options),
-        Suite::Proxies(options) => proxies::run(&options),
+        Suite::Proxies => proxies::run(),
         Suite::Upkeep(options) => upkeep::run(&options),
         Suite::Users(options) => users::run(&options),
         Suite::Neighbours(options) => neighbours::run(&options),

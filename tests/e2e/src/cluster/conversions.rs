@@ -27,10 +27,7 @@ pub(crate) fn run(pair: &ProgramPair, seed: u64) -> Result<String> {
     let folder = tempfile::tempdir()?;
     let report = folder.path().join("report");
     let judged = block_on(there_and_back(pair, folder.path(), seed, &report)).and_then(|summary| {
-        let Some(mut foreign) = Foreign::find() else {
-            return Ok(format!("{summary}; NOT JUDGED by etcd's own judge"));
-        };
-        foreign
+        Foreign::find()?
             .judge(&report)
             .map(|()| format!("{summary}; etcd's judge agrees"))
     });

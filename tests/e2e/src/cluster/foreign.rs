@@ -2,7 +2,7 @@
 //! `cargo xtask install judge` builds.
 //!
 //! Our checker knows all requests and is fast. etcd's is independent of it: it searches for a valid
-//! order instead of trusting the revisions. If it is not installed, the suite says so.
+//! order instead of trusting the revisions.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -19,17 +19,13 @@ pub(super) struct Foreign {
     program: PathBuf,
     /// Whether it has found a deliberate mistake.
     pub(super) proved: bool,
-    pub(super) judged: usize,
 }
 
 impl Foreign {
-    /// Returns the checker, if it is installed.
-    pub(super) fn find() -> Option<Foreign> {
-        let program = ferrod_harness::binaries::target_dir().join("tools/judge/judge");
-        program.exists().then_some(Foreign {
-            program,
+    pub(super) fn find() -> Result<Foreign> {
+        Ok(Foreign {
+            program: ferrod_harness::binaries::installed("judge", "judge")?,
             proved: false,
-            judged: 0,
         })
     }
 
@@ -39,7 +35,6 @@ impl Foreign {
     /// covers: C-01, C-12
     pub(super) fn judge(&mut self, report: &Path) -> Result<()> {
         println!("{}", self.ask(report, false)?);
-        self.judged += 1;
         if !self.proved {
             let spoilt = tempfile::tempdir()?;
             spoil(report, spoilt.path())?;

@@ -34,17 +34,6 @@ pub(super) struct Summary {
     pub(super) longest_gap: Duration,
 }
 
-impl Summary {
-    pub(super) fn add(&mut self, other: &Summary) {
-        self.revision += other.revision;
-        self.answered += other.answered;
-        self.unknown += other.unknown;
-        self.found += other.found;
-        self.events += other.events;
-        self.longest_gap = self.longest_gap.max(other.longest_gap);
-    }
-}
-
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(

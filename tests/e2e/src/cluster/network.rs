@@ -1,8 +1,7 @@
-//! Creates a network bridge, and a namespace for each member, on this machine.
+//! Creates a network bridge, and a namespace for each member, within the network of the suite.
 
-use std::process::Command;
-
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, ensure};
+use ferrod_harness::programs::tool;
 
 /// A network of members; dropping it takes it down.
 #[derive(Debug)]
@@ -12,11 +11,14 @@ pub(super) struct Network {
     count: usize,
 }
 
-/// Whether namespaces can be made here; the error says what is missing.
-pub(super) fn can_make() -> Result<()> {
-    let name = format!("frt{}", std::process::id());
-    ip(&["netns", "add", &name]).context("network namespaces cannot be made here")?;
-    ip(&["netns", "del", &name])
+/// Gives `ip` a place for the names of namespaces. This process must have mounts of its own.
+pub(super) fn prepare() -> Result<()> {
+    let users = std::fs::read_to_string("/proc/self/uid_map")?;
+    ensure!(
+        users.trim_end().ends_with(" 1"),
+        "this is no namespace of the test"
+    );
+    tool("mount".as_ref(), &["-t", "tmpfs", "tmpfs", "/run"]).map(drop)
 }
 
 impl Network {
@@ -114,13 +116,5 @@ impl Drop for Network {
 }
 
 fn ip(arguments: &[&str]) -> Result<()> {
-    let output = Command::new("ip")
-        .args(arguments)
-        .output()
-        .context("`ip` of iproute2 is needed")?;
-    if !output.status.success() {
-        let reason = String::from_utf8_lossy(&output.stderr);
-        bail!("ip {}: {}", arguments.join(" "), reason.trim());
-    }
-    Ok(())
+    tool("ip".as_ref(), arguments).map(drop)
 }

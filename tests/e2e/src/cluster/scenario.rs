@@ -88,11 +88,28 @@ impl Scenario {
 
     /// Whether any of its members may be an etcd, which has no failpoints and other metrics.
     pub(super) fn suits_etcd(self) -> bool {
-        self.has_report()
-            && !matches!(
-                self,
-                Scenario::FollowerSlowDisk | Scenario::LeaderSlowDisk | Scenario::Deaths
-            )
+        self.has_report() && !self.needs_failpoints()
+    }
+
+    pub(super) fn needs_failpoints(self) -> bool {
+        use Scenario as S;
+        matches!(
+            self,
+            S::FollowerSlowDisk | S::LeaderSlowDisk | S::Deaths | S::FarBehindDeaths
+        )
+    }
+
+    pub(super) fn repeats_a_fault(self) -> bool {
+        use Scenario as S;
+        matches!(
+            self,
+            S::FollowerKilled
+                | S::FollowerPaused
+                | S::FollowerUnheard
+                | S::FollowerSlowDisk
+                | S::LeaderHalfOpen
+                | S::FarBehindPaused
+        )
     }
 
     /// Whether it needs faults of single connections between members.

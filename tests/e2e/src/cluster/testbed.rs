@@ -19,14 +19,13 @@ impl Testbed {
     /// Starts the members for a scenario and waits until they take writes. The seed chooses among
     /// network faults. The first members run the `etcds`.
     pub(super) async fn start(
-        binary: &Path,
         etcds: &[Program],
         folder: &Path,
         scenario: Scenario,
         seed: u64,
     ) -> Result<Testbed> {
         let network = Network::make(scenario.members())?;
-        let mut program = Program::new(binary);
+        let mut program = Program::ferrod()?;
         for flag in scenario.flags() {
             program = program.flag(*flag);
         }
@@ -36,7 +35,8 @@ impl Testbed {
             let setup = setup.in_namespace(namespace, address);
             match etcds.get(member) {
                 Some(etcd) => setup.program(etcd.clone()),
-                None => setup.with_failpoints(),
+                None if scenario.needs_failpoints() => setup.with_failpoints(),
+                None => setup,
             }
         });
         let faults = match scenario.has_network_faults() {

@@ -8,7 +8,7 @@ mod history;
 mod rows;
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
@@ -28,7 +28,7 @@ pub struct Options {
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
     /// How many seeds, each with a new cluster and a new bucket
-    #[arg(long, default_value_t = 1)]
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
     /// What holds the bucket
     #[arg(long, value_enum, default_value_t = Storage::S3)]
@@ -49,9 +49,6 @@ pub struct Options {
     /// remove old files
     #[arg(long)]
     pub large: bool,
-    /// The server to test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
 }
 
 /// Runs the seeds.
@@ -61,7 +58,7 @@ pub struct Options {
 /// # Errors
 /// If a program is missing, there is a gap without a reason, or a restored revision differs.
 pub fn run(options: &Options) -> Result<()> {
-    let ferrod = Program::under_test(options.subject.as_deref())?;
+    let ferrod = Program::ferrod()?;
     let ferroctl = binaries::ferroctl()?;
     let programs = Programs {
         ferrod: ferrod.path(),

@@ -215,10 +215,10 @@ pub fn an_idle_standby_backs_off(programs: Programs) -> Result<()> {
 ///
 /// # Errors
 /// If the window breaks, a standby falls behind, or a second line is reported.
-pub fn an_upgrade_keeps_the_window(programs: Programs) -> Result<()> {
+pub fn an_upgrade_keeps_the_window(release: &str, programs: Programs) -> Result<()> {
     run_test(async |folder| {
         let bucket = programs.bucket(Storage::File, folder)?.encrypted(folder)?;
-        let released = binaries::newest_release("ferrod")?;
+        let released = binaries::installed(release, "ferrod")?;
         let old = Programs {
             ferrod: &released,
             ..programs

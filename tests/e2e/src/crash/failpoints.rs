@@ -81,6 +81,7 @@ async fn die_everywhere(options: &Options, setup: Setup) -> Result<String> {
         }
     }
     ensure!(missed.is_empty(), "never came to {}", missed.join(", "));
+    ensure!(deaths > 0, "no failpoint was tried");
     if options.only.is_none() {
         tested.end_slowly().await?;
     }

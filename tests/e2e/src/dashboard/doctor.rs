@@ -17,7 +17,7 @@ pub(super) fn run(ferrod: &Program, released: bool) -> Result<()> {
     let (etcd, old) = (
         Program::etcd()?,
         released
-            .then(|| binaries::newest_release("ferrod"))
+            .then(|| binaries::installed("ferrod-0.1.0", "ferrod"))
             .transpose()?
             .map(Program::new),
     );

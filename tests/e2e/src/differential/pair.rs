@@ -44,15 +44,12 @@ pub(crate) struct Pair {
 
 impl Pair {
     /// Starts both on fresh data.
-    pub(crate) async fn start(reference: Option<&Path>, subject: Option<&Path>) -> Result<Self> {
+    pub(crate) async fn start(reference: Option<&Path>) -> Result<Self> {
         let reference = match reference {
             Some(path) => path.to_owned(),
             None => ferrod_harness::binaries::etcd("etcd")?,
         };
-        let subject = match subject {
-            Some(path) => path.to_owned(),
-            None => ferrod_harness::binaries::ferrod()?,
-        };
+        let subject = ferrod_harness::binaries::ferrod()?;
         let sides = [
             Side::start(&reference, STREAMS).await?,
             Side::start(&subject, STREAMS).await?,

@@ -21,7 +21,7 @@ pub struct BesideOptions {
     #[arg(long)]
     pub etcd: Option<PathBuf>,
     /// How many random sequences are compared
-    #[arg(long, default_value_t = 5)]
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..))]
     pub seeds: u64,
     /// Only migrate, which also works with etcd 3.5
     #[arg(long)]
@@ -35,7 +35,10 @@ const STEPS: usize = 400;
 /// # Errors
 /// If a program is missing, or ferrod differs.
 pub fn run_beside(options: &BesideOptions) -> Result<()> {
-    let etcd = options.etcd.clone().map_or_else(binaries::etcd_3_4, Ok)?;
+    let etcd = options
+        .etcd
+        .clone()
+        .map_or_else(|| binaries::installed("etcd-3.4", "bin/etcd"), Ok)?;
     let etcd = Program::new(etcd).flag("--enable-v2");
     let (ferrod, ferroctl) = (Program::ferrod()?, binaries::ferroctl()?);
     let programs = migration::Programs {

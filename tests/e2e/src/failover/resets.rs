@@ -1,6 +1,5 @@
 //! Connections between members are reset and new ones accepted at once, as when a proxy reloads.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -16,9 +15,6 @@ pub struct Options {
     /// The election timeout in milliseconds
     #[arg(long, default_value_t = 1000)]
     pub election_timeout: u32,
-    /// The server under test; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
 }
 
 /// Pause after each reset, within which all connections are usually open again.
@@ -30,7 +26,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// If there is an election, or a request fails.
 pub fn run(options: &Options) -> Result<()> {
     for pre_vote in [true, false] {
-        let program = Program::under_test(options.subject.as_deref())?
+        let program = Program::ferrod()?
             .behind_proxy()
             .flag(format!("--election-timeout={}", options.election_timeout))
             .flag(format!("--pre-vote={pre_vote}"));

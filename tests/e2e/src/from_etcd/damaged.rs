@@ -84,13 +84,7 @@ fn refused(
 fn full_disk(programs: &Programs, folder: &Path, backup: &Path) -> Result<()> {
     let folder = folder.join("small");
     std::fs::create_dir_all(&folder)?;
-    let disk = match SmallDisk::mount(&folder, "2m") {
-        Ok(disk) => disk,
-        Err(reason) => {
-            println!("no small disk can be mounted: {reason:#}");
-            return Ok(());
-        }
-    };
+    let disk = SmallDisk::mount(&folder, "2m")?;
     refused(programs, &folder, backup, &[], "").context("a full disk")?;
     let left = std::fs::read_dir(&folder)?.count();
     ensure!(left == 0, "{left} files are left on a full disk");

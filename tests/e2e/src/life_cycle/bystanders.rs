@@ -5,15 +5,15 @@
 //! revoked, none of them can arrive late.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use ferrod_client::Client;
 use ferrod_client::proto::PutRequest;
-use ferrod_harness::PATIENCE;
+use ferrod_harness::check::history::{Operation, Outcome};
+use ferrod_harness::check::{Request, Response};
+use ferrod_harness::{Load, PATIENCE};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
@@ -27,9 +27,7 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 /// The two clients, which use all members.
 pub(super) struct Bystanders {
     lease: i64,
-    is_over: Arc<AtomicBool>,
-    /// Returns the acknowledged writes.
-    writer: JoinSet<Vec<Event>>,
+    writer: Load,
     changes: mpsc::UnboundedReceiver<Result<Vec<Event>>>,
     _watcher: JoinSet<()>,
 }
@@ -40,18 +38,20 @@ impl Bystanders {
         let lease = client.lease_grant(LONG_TTL, 0).await?.id;
         let mut watch = Contents::watch_from(&client, contents.revision() + 1);
         let (sender, changes) = mpsc::unbounded_channel();
-        let (mut writer, mut watcher) = (JoinSet::new(), JoinSet::new());
+        let mut watcher = JoinSet::new();
         watcher.spawn(async move {
             while let Some(response) = watch.next().await {
                 // The test may have failed.
                 let _gone = sender.send(response.map_err(anyhow::Error::from).and_then(changes_in));
             }
         });
-        let is_over = Arc::<AtomicBool>::default();
-        writer.spawn(write(client, lease, is_over.clone()));
+        let mut writer = Load::default();
+        writer.add_writer(0, PAUSE, move |put| {
+            let (client, put) = (client.clone(), PutRequest { lease, ..put });
+            async move { Ok(tokio::time::timeout(TIMEOUT, client.put_request(put)).await??) }
+        });
         Ok(Bystanders {
             lease,
-            is_over,
             writer,
             changes,
             _watcher: watcher,
@@ -60,10 +60,11 @@ impl Bystanders {
 
     /// Ends both, checks what they have seen, and adds it to the model.
     pub(super) async fn end(mut self, contents: &mut Contents, client: &Client) -> Result<()> {
-        self.is_over.store(true, Ordering::Relaxed);
-        let ended = tokio::time::timeout(PATIENCE, self.writer.join_next()).await;
-        let ended = ended.context("no write is acknowledged")?;
-        let acknowledged = ended.context("there is a writer")??;
+        if self.writer.acknowledged() == 0 {
+            self.writer.progress(1).await?;
+        }
+        let operations = self.writer.stop().await?;
+        let acknowledged = Vec::from_iter(operations.into_iter().filter_map(event_of));
         let header = client.lease_revoke(self.lease).await?.header;
         let end = header.context("an answer has a header")?.revision;
         let mut seen: Vec<Event> = Vec::new();
@@ -84,27 +85,15 @@ impl Bystanders {
     }
 }
 
-/// Writes until the operation is over and one write is acknowledged.
-async fn write(client: Client, lease: i64, is_over: Arc<AtomicBool>) -> Vec<Event> {
-    let mut acknowledged = Vec::new();
-    for number in 0_u64.. {
-        if is_over.load(Ordering::Relaxed) && !acknowledged.is_empty() {
-            break;
-        }
-        let key = Bytes::from(format!("bystander-{number}"));
-        let request = PutRequest {
-            key: key.clone(),
-            value: key.clone(),
-            lease,
-            ..PutRequest::default()
-        };
-        if let Ok(Ok(response)) = tokio::time::timeout(TIMEOUT, client.put_request(request)).await {
+/// The event of a put that was acknowledged.
+fn event_of(operation: Operation) -> Option<Event> {
+    match (operation.request, operation.outcome) {
+        (Request::Put(put), Outcome::Answered(Response::Put(response))) => {
             let revision = response.header.map_or(0, |header| header.revision);
-            acknowledged.push((revision, key.clone(), Some(key)));
+            Some((revision, put.key, Some(put.value)))
         }
-        tokio::time::sleep(PAUSE).await;
+        _ => None,
     }
-    acknowledged
 }
 
 /// The watcher must have seen one put of a new key for each revision, among them all acknowledged

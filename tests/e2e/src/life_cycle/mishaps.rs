@@ -14,21 +14,25 @@ mod kind;
 mod mishap;
 mod outcome;
 mod play;
+mod reference;
 mod script;
 mod site;
 mod world;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use ferrod_harness::not_judged::NotJudged;
 use ferrod_harness::parallel::side_by_side;
-use ferrod_harness::{Program, block_on};
+use ferrod_harness::{Cases, alone, binaries, block_on};
 
 use bucket::Stranger;
 use outcome::{Outcome, Phases};
 use play::Play;
+use reference::Reference;
 use script::{Deployment, Kind, Lineup, Members, Script};
+
+/// Seeds that find faults of release 0.1.0.
+const OLD_FAULTS: [u64; 5] = [2, 14, 82, 235, 312];
 
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
@@ -37,7 +41,7 @@ pub struct Options {
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// How many seeds
-    #[arg(long, default_value_t = 10)]
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
     /// Plays each mishap and each change of a flag alone, in place of seeds
     #[arg(long)]
@@ -54,15 +58,15 @@ pub struct Options {
     /// Leaves out the scripts with these mishaps: `old-image` needs the newest release
     #[arg(long, value_delimiter = ',')]
     without: Vec<Kind>,
+    /// Tests the test: plays seeds that must fail on release 0.1.0, and pass now
+    #[arg(long)]
+    old_faults: bool,
     /// Only prints the scripts
     #[arg(long)]
     list: bool,
     /// How many scripts are played at a time; they mostly wait
     #[arg(long, default_value_t = 4)]
     jobs: usize,
-    /// The server to test; ferrod if not given
-    #[arg(long)]
-    subject: Option<PathBuf>,
     /// The play for which this process was started
     #[arg(long, hide = true)]
     play: Option<String>,
@@ -74,7 +78,7 @@ pub struct Options {
 /// Plays the scripts, and prints a line for each.
 ///
 /// # Errors
-/// If ferrod fails in one of them; [`NotJudged`] if the system allows no namespaces.
+/// If ferrod fails in one of them; "not run" if the system allows no namespaces.
 pub fn run(options: &Options) -> Result<()> {
     if let Some(play) = &options.play {
         let play: Play = serde_json::from_str(play)?;
@@ -91,19 +95,18 @@ pub fn run(options: &Options) -> Result<()> {
         }
         return Ok(());
     }
-    world::check().map_err(|error| NotJudged(format!("{error:#}")))?;
-    let subject = Program::under_test(options.subject.as_deref())?;
-    let results = side_by_side(&scripts, options.jobs, |(name, script)| {
-        passes(name, script, subject.path())
+    alone()?;
+    let (cases, reference) = (Cases::default(), Reference::open()?);
+    side_by_side(&scripts, options.jobs, |(name, script)| {
+        cases.run(name, || {
+            let folder = tempfile::Builder::new().prefix("mishap-").tempdir()?;
+            check(script, options.old_faults, &reference, folder.path()).with_context(|| {
+                let kept = folder.keep();
+                format!("--replay={script}, logs in {}", kept.display())
+            })
+        });
     });
-    let passed = results.into_iter().filter(|passed| *passed).count();
-    let failed = scripts.len() - passed;
-    println!("mishaps: {passed} passed, {failed} failed");
-    ensure!(
-        failed == 0,
-        "repeat one with: cargo xtask e2e mishaps --replay SCRIPT"
-    );
-    Ok(())
+    cases.finish()
 }
 
 fn scripts(options: &Options) -> Vec<(String, Script)> {
@@ -124,7 +127,12 @@ fn scripts(options: &Options) -> Vec<(String, Script)> {
             false => Script::draw,
         };
         let seeds = options.seed..options.seed.saturating_add(options.seeds);
+        let seeds = match options.old_faults {
+            true => OLD_FAULTS.to_vec(),
+            false => seeds.collect(),
+        };
         seeds
+            .into_iter()
             .map(|seed| (format!("seed {seed}"), draw(seed)))
             .collect()
     } else {
@@ -139,42 +147,64 @@ fn scripts(options: &Options) -> Vec<(String, Script)> {
     scripts
 }
 
-fn passes(name: &str, script: &Script, subject: &Path) -> bool {
-    let played = compare(script, subject);
-    match &played {
-        Ok(serving) => println!("{name}: {script}: {serving}"),
-        Err(error) => println!("{name}: {script}: FAILED: {error:#}"),
+fn check(script: &Script, is_old_fault: bool, reference: &Reference, folder: &Path) -> Result<()> {
+    // A packaged server is static, and so would not load the library with the wrong clock.
+    let subject = match script.has(&[Kind::ClockAhead, Kind::ClockBehind]) {
+        true => binaries::ferrod_with_failpoints()?,
+        false => binaries::ferrod()?,
+    };
+    let faults = compare(script, &subject, reference, folder)?;
+    ensure!(faults.is_empty(), "\n  {}", faults.join("\n  "));
+    if is_old_fault {
+        let old = binaries::installed("ferrod-0.1.0", "ferrod")?;
+        let faults = compare(script, &old, reference, &folder.join("old"))?;
+        let fault = faults.first().context("it finds no fault of 0.1.0")?;
+        println!("{script}: found in 0.1.0: {fault}");
     }
-    played.is_ok()
+    Ok(())
 }
 
-/// Returns which members have served in each lineup.
-fn compare(script: &Script, subject: &Path) -> Result<String> {
-    let folder = tempfile::Builder::new().prefix("mishap-").tempdir()?;
+/// Prints which members have served in each lineup, and returns what ferrod has done wrong.
+fn compare(
+    script: &Script,
+    subject: &Path,
+    reference: &Reference,
+    folder: &Path,
+) -> Result<Vec<String>> {
     let play = |lineup: Lineup, awaited: Phases<Members>| -> Result<Outcome> {
         let play = Play {
             script: script.clone(),
             lineup,
             awaited,
             subject: subject.canonicalize()?,
-            folder: folder.path().join(lineup.to_string()),
+            folder: folder.join(lineup.to_string()),
         };
         play.run_in_own_world().context(lineup)
     };
-    let compared = play(Lineup::Etcd, [script.all(); 2]).and_then(|etcd| {
-        let (mut serving, mut faults) = (format!("etcd {etcd}"), String::new());
-        let outcomes = side_by_side(script.lineups(), usize::MAX, |&lineup| {
-            play(lineup, judge::expected(script, lineup, &etcd))
-        });
-        for (&lineup, outcome) in script.lineups().iter().zip(outcomes) {
-            let outcome = outcome?;
-            serving += &format!(", {lineup} {outcome}");
-            for fault in judge::faults(script, lineup, &outcome, &etcd) {
-                faults += &format!("\n  {lineup}: {fault}");
-            }
-        }
-        ensure!(faults.is_empty(), "{serving}{faults}");
-        Ok(serving)
+    let play_etcd = || play(Lineup::Etcd, [script.all(); 2]);
+    let recalled = reference.recall(script);
+    let mut etcd = recalled.clone().map_or_else(play_etcd, Ok)?;
+    reference.keep(script, &etcd)?;
+    let outcomes = side_by_side(script.lineups(), usize::MAX, |&lineup| {
+        Ok((
+            lineup,
+            play(lineup, judge::expected(script, lineup, &etcd))?,
+        ))
     });
-    compared.with_context(|| format!("logs kept in {}", folder.keep().display()))
+    let outcomes: Vec<_> = outcomes.into_iter().collect::<Result<_>>()?;
+    let faults = |etcd: &Outcome| {
+        Vec::from_iter(outcomes.iter().flat_map(|(lineup, outcome)| {
+            let faults = judge::faults(script, *lineup, outcome, etcd).into_iter();
+            faults.map(move |fault| format!("{lineup}: {fault}"))
+        }))
+    };
+    // Only etcd plays again. Its new outcome is not kept, or the worst one would prevail in time.
+    if recalled.is_some() && !faults(&etcd).is_empty() {
+        etcd = play_etcd()?;
+    }
+    let serving = outcomes
+        .iter()
+        .map(|(lineup, outcome)| format!(", {lineup} {outcome}"));
+    println!("{script}: etcd {etcd}{}", String::from_iter(serving));
+    Ok(faults(&etcd))
 }

@@ -3,7 +3,9 @@
 mod continuous_backup;
 mod etcd_members;
 mod full_disk;
+mod learner;
 mod members_file;
+mod membership;
 mod other_programs;
 
 use std::fs;
@@ -16,7 +18,6 @@ use ferrod_harness::clock::poll;
 use ferrod_harness::member_files::{data_file, first_segment, flip_in_the_middle, member_dir};
 use ferrod_harness::programs::restore_words;
 use ferrod_harness::{Cluster, PATIENCE, Program, Setup};
-use ferrod_proto::ApiError;
 
 use super::bystanders::Bystanders;
 use super::certificates::PeerCertificates;
@@ -191,9 +192,9 @@ impl Operator {
             Operation::AddLearner => self.add(member, true).await,
             Operation::EtcdInPlace => self.etcd_in_place(member, step.choice).await,
             Operation::EtcdJoins => self.etcd_joins(member, step.choice).await,
-            Operation::Remove => self.remove(member, false).await,
+            Operation::Remove => self.dismiss(member, step.choice >= 128).await,
             Operation::Replace => {
-                self.remove(member, true).await?;
+                self.remove_lost(member).await?;
                 self.wait_for_leader().await?;
                 self.add(0, false).await
             }
@@ -344,83 +345,9 @@ impl Operator {
         self.cluster.start_all().await
     }
 
-    async fn add(&mut self, through: usize, is_learner: bool) -> Result<()> {
-        self.add_with(through, is_learner, None).await
-    }
-
-    async fn add_with(
-        &mut self,
-        through: usize,
-        is_learner: bool,
-        etcd: Option<Program>,
-    ) -> Result<()> {
-        let client = self.client(through).await?;
-        let new = self.cluster.prepare_joining()?;
-        let added = client
-            .member_add(vec![self.cluster.setup(new).advertised_url()], is_learner)
-            .await?;
-        let id = added.member.context("the new member")?.id;
-        if etcd.is_some() {
-            // It asks only one member, and ends if that one has not applied the addition yet.
-            for member in 0..new {
-                self.client(member)
-                    .await?
-                    .get(KeyRange::single("any"))
-                    .await?;
-            }
-        }
-        let program = etcd.unwrap_or_else(|| self.ferrod());
-        self.set_program(new, &program.flag("--initial-cluster-state=existing"));
-        self.cluster.restart(new).await?;
-        self.contents
-            .check_stranger(&self.cluster.setup(new).endpoint())
-            .await?;
-        if is_learner {
-            let promoted = poll(PATIENCE, async || match client.member_promote(id).await {
-                Err(error) if error.api() == Some(ApiError::LearnerNotReady) => None,
-                promoted => Some(promoted),
-            });
-            promoted.await.context("the learner does not catch up")??;
-        }
-        Ok(())
-    }
-
     fn set_program(&mut self, member: usize, program: &Program) {
         self.cluster
             .configure_one(member, |setup| setup.program(program.clone()));
-    }
-
-    async fn remove(&mut self, member: usize, is_lost: bool) -> Result<()> {
-        let id = self.id(member).await?;
-        let client = self.client(self.cluster.other_than(member)).await?;
-        if is_lost {
-            self.cluster.forget(member);
-            self.wait_for_leader().await?;
-        }
-        client.member_remove(id).await?;
-        if !is_lost {
-            self.cluster.wait_end(member).await?;
-            self.cluster.forget(member);
-        }
-        Ok(())
-    }
-
-    async fn force_new_cluster(&mut self, survivor: usize) -> Result<()> {
-        self.cluster.kill_all()?;
-        for member in self
-            .cluster
-            .members()
-            .rev()
-            .filter(|member| *member != survivor)
-        {
-            self.cluster.forget(member);
-        }
-        self.cluster
-            .configure(|_, setup| setup.flag("--force-new-cluster=true"));
-        self.cluster.restart(0).await?;
-        self.cluster
-            .configure(|_, setup| setup.flag("--force-new-cluster=false"));
-        Ok(())
     }
 
     pub(super) async fn restart_after(

@@ -24,7 +24,7 @@ pub(crate) fn behind_an_older_member(old: &Program, new: &Path) -> Result<()> {
     run_test(async |folder| {
         let mut operator = Operator::begin(old, folder, 1).await?;
         operator.take_all(&[Backup]).await?;
-        let tool = binaries::released("ferroctl")?;
+        let tool = binaries::installed("ferrod-beta", "ferroctl")?;
         operator.serve_backup(old.path(), &tool, 1).await?;
         let joining = operator.program.clone().binary(new);
         let joining = joining.flag("--initial-cluster-state=existing");

@@ -115,7 +115,10 @@ pub(super) fn beside_etcd() -> Result<()> {
 }
 
 pub(super) fn beside_release() -> Result<()> {
-    adopt_beside(&Program::new(binaries::newest_release("ferrod")?))
+    adopt_beside(&Program::new(binaries::installed(
+        "ferrod-0.1.0",
+        "ferrod",
+    )?))
 }
 
 /// A cluster adopts the file by a rolling restart. Until the last member has it, the leader takes no

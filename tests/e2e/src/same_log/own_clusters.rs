@@ -210,7 +210,7 @@ async fn extremes(mixed: &mut Mixed) -> Result<()> {
     compare::members(mixed, ETCD, FERROD).await?;
 
     // Killed, so that the conversion may find the last entry only in its log.
-    let ferrod = Program::under_test(None)?;
+    let ferrod = Program::ferrod()?;
     mixed.ask(ETCD, None, &deep).await?;
     mixed.cluster.kill(ETCD)?;
     mixed

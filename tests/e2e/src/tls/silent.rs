@@ -11,7 +11,7 @@ use ferrod_harness::block_on;
 use ferrod_harness::certificates::Certificates;
 use socket2::{Domain, Socket, Type};
 
-use super::{Load, setup, write_once};
+use super::{setup, start_load, stop_load, write_once};
 
 /// Connections of one process, which may have only so many open files, from one address, which has
 /// only so many ports.
@@ -57,17 +57,17 @@ pub(super) fn crowd(connections: usize) -> Result<()> {
     let member = setup.start()?;
     let server = SocketAddr::from((Ipv4Addr::LOCALHOST, setup.client_port()));
     block_on(async {
-        let load = Load::start(&setup.endpoint(), &files.ca, &files.client);
-        load.wait_for(50).await?;
+        let load = start_load(&setup.endpoint(), &files.ca, &files.client).await?;
+        load.progress(50).await?;
         let mut silent = Vec::new();
         for first in (0..connections).step_by(CONNECTIONS_EACH) {
             let count = CONNECTIONS_EACH.min(connections - first);
             let process = SilentClients::start(server, silent.len(), count)?;
             silent.push(tokio::task::spawn_blocking(|| process.wait()).await??);
-            let written = load.wait_for(50).await;
+            let written = load.progress(50).await;
             written.with_context(|| format!("beside {} silent clients", first + count))?;
         }
-        load.stop().await
+        stop_load(load).await
     })
     .with_context(|| setup.log_tail(5))?;
     member.stop()?;

@@ -1,30 +1,17 @@
-//! Clusters of the newest release, and of the last one without levels, are rolled forward and back
-//! while clients write.
-
-use std::path::PathBuf;
+//! Clusters of each release are rolled forward and back while clients write.
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::HOLD;
 use ferrod_harness::binaries;
-use ferrod_harness::{Cluster, Load, Program, run_test};
+use ferrod_harness::{Cases, Cluster, Load, Program, run_test};
 use ferrod_store::ClusterLevel;
 
 use super::{stops_and_touches_nothing, wait_for_level};
 use crate::continuous_backup::{Programs, lines};
+use crate::life_cycle::Mode;
 
 /// Writes between two steps.
 const WRITES: u64 = 100;
-
-/// Options of the suite.
-#[derive(Debug, Clone, Default, clap::Args)]
-pub struct Options {
-    /// The new server; ferrod if not given
-    #[arg(long)]
-    pub subject: Option<PathBuf>,
-    /// Leaves out the release without levels
-    #[arg(long)]
-    pub only_newest: bool,
-}
 
 /// Runs it and prints what was checked.
 ///
@@ -32,25 +19,36 @@ pub struct Options {
 ///
 /// # Errors
 /// If a write is lost, members differ, or the old program is let in above its level.
-pub fn run(options: &Options) -> Result<()> {
-    let new = Program::under_test(options.subject.as_deref())?;
-    from_newest(&new).context("from the newest release")?;
+pub fn run() -> Result<()> {
+    let new = Program::ferrod()?;
     let programs = Programs {
         ferrod: new.path(),
         ferroctl: &binaries::ferroctl()?,
     };
-    lines::an_upgrade_keeps_the_window(programs).context("with a continuous backup")?;
-    match options.only_newest {
-        true => Ok(()),
-        false => from_level_1(new),
+    let cases = Cases::default();
+    for release in ["ferrod-0.1.1", "ferrod-0.1.0"] {
+        cases.run(release, || from(release, &new, Mode::Commands));
+        let name = format!("{release} with a continuous backup");
+        cases.run(&name, || {
+            lines::an_upgrade_keeps_the_window(release, programs)
+        });
     }
+    cases.run("with a members file", || {
+        from("ferrod-0.1.1", &new, Mode::MembersFile)
+    });
+    cases.run("ferrod-beta", || from_level_1(new));
+    cases.finish()
 }
 
 /// As the manual says: the level is held until the way back is no longer needed.
-fn from_newest(new: &Program) -> Result<()> {
-    let old = Program::new(binaries::newest_release("ferrod")?);
+fn from(release: &str, new: &Program, mode: Mode) -> Result<()> {
+    let old = Program::new(binaries::installed(release, "ferrod")?);
     run_test(async |folder| {
-        let mut cluster = Cluster::start(old.clone(), folder, 3).await?;
+        let mut cluster = Cluster::new(old.clone(), folder, 3)?;
+        match mode {
+            Mode::Commands => cluster.start_all().await?,
+            Mode::MembersFile => cluster.init(3, &[]).await?,
+        }
         let level = cluster.metric(0, "ferrod_server_supported_level").await? as u32;
         wait_for_level(&cluster, level).await?;
         let load = Load::start(cluster.endpoints(), 4);
@@ -66,7 +64,7 @@ fn from_newest(new: &Program) -> Result<()> {
 }
 
 fn from_level_1(new: Program) -> Result<()> {
-    let old = Program::new(binaries::released("ferrod")?);
+    let old = Program::new(binaries::installed("ferrod-beta", "ferrod")?);
     crate::life_cycle::behind_an_older_member(&old, new.path())?;
     run_test(async |folder| {
         let mut cluster = Cluster::start(old.clone(), folder, 3).await?;

@@ -55,7 +55,7 @@ pub(super) fn serve() -> Result<()> {
         env!("CARGO_PKG_VERSION"),
         [binaries::ferrod()?, binaries::ferroctl()?],
     )?;
-    let released = binaries::newest_release;
+    let released = |name| binaries::installed("ferrod-0.1.0", name);
     node.add_image("0.1.0", [released("ferrod")?, released("ferroctl")?])?;
     let bucket = S3Server::start(&folder.join("bucket"))?;
     block_on(async {

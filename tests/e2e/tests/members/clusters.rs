@@ -1,17 +1,12 @@
 //! Several members: elections, broken links and discovery.
 
-use ferrod_tests::{discovery, failover, mixed, three_members, unix_sockets};
+use ferrod_tests::{discovery, failover, three_members, unix_sockets};
 
 use crate::FERROD;
 
 #[test]
 fn members_and_clients_meet_at_unix_sockets() {
     unix_sockets::run(FERROD.as_ref()).unwrap();
-}
-
-#[test]
-fn members_find_each_other_by_dns() {
-    discovery::members(FERROD.as_ref()).unwrap();
 }
 
 #[test]
@@ -39,7 +34,6 @@ fn reset_connections_depose_no_leader() {
     let options = failover::resets::Options {
         resets: 10,
         election_timeout: 3000,
-        subject: Some(FERROD.into()),
     };
     failover::resets::run(&options).unwrap();
 }
@@ -71,14 +65,4 @@ fn a_member_that_cannot_be_called_counts() {
 #[test]
 fn large_entries_cross_slow_links() {
     three_members::large_entries_cross_slow_links(FERROD.as_ref()).unwrap();
-}
-
-#[test]
-fn bad_requests_streams_and_snapshots_of_an_etcd_are_refused() {
-    mixed::bad_input_is_refused(FERROD.as_ref()).unwrap();
-}
-
-#[test]
-fn no_cluster_begins_with_an_old_etcd() {
-    mixed::an_old_etcd_is_refused(FERROD.as_ref()).unwrap();
 }

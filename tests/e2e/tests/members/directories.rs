@@ -21,7 +21,7 @@ use crate::{FERROCTL, FERROD};
 
 /// A cluster with one key. Without the check, a change of members need not wait five seconds.
 async fn with_a_key(folder: &Path, count: usize) -> Result<Cluster> {
-    let program = Program::new(FERROD).flag("--strict-reconfig-check=false");
+    let program = Program::new(*FERROD).flag("--strict-reconfig-check=false");
     let cluster = Cluster::start(program, folder, count).await?;
     cluster.put(0, "key", "first value").await?;
     cluster.wait_in_step().await?;
@@ -70,7 +70,7 @@ fn salvages(member: &Setup, said: &str, keys: &[&str]) -> Result<String> {
     let command = said.split('`').find(|part| part.contains("--salvage"));
     let words = command.with_context(|| said.to_owned())?.split(' ').skip(1);
     let (folder, before) = (tempfile::tempdir()?, contents(&member.data_dir())?);
-    let output = Command::new(FERROCTL)
+    let output = Command::new(*FERROCTL)
         .args(words)
         .current_dir(&folder)
         .output()?;
@@ -79,7 +79,7 @@ fn salvages(member: &Setup, said: &str, keys: &[&str]) -> Result<String> {
         before == contents(&member.data_dir())?,
         "the directory has changed"
     );
-    let restored = Setup::new(Program::new(FERROD), folder.path())?;
+    let restored = Setup::new(Program::new(*FERROD), folder.path())?;
     restore(
         FERROCTL.as_ref(),
         &folder.path().join("salvaged.db"),
@@ -150,14 +150,14 @@ async fn goes_on_with(mut cluster: Cluster, survivor: usize) -> Result<()> {
 fn scripts_find_etcds_database_and_a_copy_of_it_is_no_backup() -> Result<()> {
     run_test(async |folder| {
         // Without its third member, the cluster stays at level 1.
-        let mut cluster = Cluster::new(Program::new(FERROD), folder, 3)?;
+        let mut cluster = Cluster::new(Program::new(*FERROD), folder, 3)?;
         cluster.spawn(1)?;
         cluster.restart(0).await?;
         cluster.put(0, "key", "value").await?;
         cluster.kill_all()?;
         looks_used(cluster.setup(0))?;
         let database = member_dir(cluster.setup(0)).join("snap/db");
-        let new = Setup::new(Program::new(FERROD), &folder.join("new"))?;
+        let new = Setup::new(Program::new(*FERROD), &folder.join("new"))?;
         fs::copy(&database, folder.join("copy"))?;
         for command in [
             "snapshot status",
@@ -165,7 +165,7 @@ fn scripts_find_etcds_database_and_a_copy_of_it_is_no_backup() -> Result<()> {
             "snapshot restore --skip-hash-check",
             "hashkv",
         ] {
-            let output = Command::new(FERROCTL)
+            let output = Command::new(*FERROCTL)
                 .args(command.split(' '))
                 .arg("copy")
                 .current_dir(folder)
@@ -634,7 +634,7 @@ fn a_member_from_before_a_restore_does_not_stop_the_restored_ones() {
 fn the_log_from_before_a_restore_is_not_applied_to_it() {
     run_test(async |folder| {
         let (wal, backup) = (folder.join("wal"), folder.join("backup.db"));
-        let member = Setup::new(FERROD, folder)?.flag(format!("--wal-dir={}", wal.display()));
+        let member = Setup::new(*FERROD, folder)?.flag(format!("--wal-dir={}", wal.display()));
         let running = member.start()?;
         ctl(&member, &["put", "key", "value"])?;
         ctl(&member, &["snapshot", "save", &backup.to_string_lossy()])?;

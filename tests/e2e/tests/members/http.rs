@@ -6,7 +6,7 @@ use crate::FERROD;
 
 #[test]
 fn the_json_gateway_answers_as_that_of_etcd() {
-    gateway::compare("ferrod", FERROD.into()).unwrap();
+    gateway::compare("ferrod", (*FERROD).into()).unwrap();
 }
 
 #[test]

@@ -6,20 +6,13 @@
 mod access;
 mod bucket_network;
 mod clusters;
-mod continuous_backup;
 mod directories;
-mod durability;
 mod http;
-mod image;
 mod joining;
-mod limits;
 mod programs;
-mod proxying;
-mod quotas;
 mod restores;
 mod running;
 mod settings;
-mod space;
 mod steps;
 mod undo;
 mod verdicts;
@@ -27,5 +20,25 @@ mod waiting;
 mod watching;
 mod write_queue;
 
-const FERROD: &str = env!("CARGO_BIN_EXE_ferrod-under-test");
-const FERROCTL: &str = env!("CARGO_BIN_EXE_ferroctl-under-test");
+/// The suite `process-tests`: these take long, or need root or namespaces.
+#[cfg(feature = "suites")]
+mod slow {
+    mod continuous_backup;
+    mod durability;
+    mod image;
+    mod limits;
+    mod proxying;
+    mod quotas;
+    mod space;
+}
+
+use std::sync::LazyLock;
+
+static FERROD: LazyLock<&str> =
+    LazyLock::new(|| given("FERROD_BIN", env!("CARGO_BIN_EXE_ferrod-under-test")));
+static FERROCTL: LazyLock<&str> =
+    LazyLock::new(|| given("FERROCTL_BIN", env!("CARGO_BIN_EXE_ferroctl-under-test")));
+
+fn given(variable: &str, built: &'static str) -> &'static str {
+    std::env::var(variable).map_or(built, |path| path.leak())
+}

@@ -63,7 +63,7 @@ mod txn;
 #[test]
 fn the_examples_of_the_client_work() {
     let dir = tempfile::tempdir().unwrap();
-    let setup = Setup::new(FERROD, dir.path()).unwrap();
+    let setup = Setup::new(*FERROD, dir.path()).unwrap();
     let member = setup.start().unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -87,7 +87,7 @@ fn the_example_of_the_client_with_tls_works() {
 #[test]
 fn the_lock_and_election_services_work() {
     let dir = tempfile::tempdir().unwrap();
-    let member = Setup::new(FERROD, dir.path()).unwrap().start().unwrap();
+    let member = Setup::new(*FERROD, dir.path()).unwrap().start().unwrap();
     locks::check(&member.setup().endpoint()).unwrap();
     member.stop().unwrap();
 }
@@ -105,7 +105,7 @@ fn ctl(words: &[&str]) -> (u8, String) {
 #[test]
 fn the_files_of_a_stopped_member_are_hashed_and_defragmented() {
     let dir = tempfile::tempdir().unwrap();
-    let setup = Setup::new(FERROD, dir.path()).unwrap();
+    let setup = Setup::new(*FERROD, dir.path()).unwrap();
     let data_dir = setup.data_dir();
     let (endpoint, data_dir) = (setup.endpoint(), data_dir.to_str().unwrap());
     let member = setup.start().unwrap();
@@ -155,7 +155,7 @@ fn the_files_of_a_stopped_member_are_hashed_and_defragmented() {
 #[test]
 fn keys_are_listed_as_directories() {
     let dir = tempfile::tempdir().unwrap();
-    let setup = Setup::new(FERROD, dir.path()).unwrap();
+    let setup = Setup::new(*FERROD, dir.path()).unwrap();
     let endpoint = setup.endpoint();
     let member = setup.start().unwrap();
     let ferroctl = |words: &[&str]| {

@@ -15,7 +15,7 @@ const DOUBT: &str = "it may have the data from before a restore";
 
 /// Three members that run, and the backup that they began with.
 async fn restored(folder: &Path) -> Result<(Cluster, PathBuf)> {
-    let source = Cluster::start(Program::new(FERROD), &folder.join("source"), 1).await?;
+    let source = Cluster::start(Program::new(*FERROD), &folder.join("source"), 1).await?;
     source.put(0, "key", "saved").await?;
     let (backup, endpoint) = (folder.join("backup.db"), source.setup(0).endpoint());
     tool(
@@ -28,7 +28,7 @@ async fn restored(folder: &Path) -> Result<(Cluster, PathBuf)> {
             &backup.to_string_lossy(),
         ],
     )?;
-    let mut cluster = Cluster::new(Program::new(FERROD), folder, 3)?;
+    let mut cluster = Cluster::new(Program::new(*FERROD), folder, 3)?;
     for member in cluster.members() {
         restore(FERROCTL.as_ref(), &backup, cluster.setup(member))?;
     }

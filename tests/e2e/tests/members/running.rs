@@ -64,18 +64,11 @@ fn slow_requests_are_named_in_the_log() {
 /// covers: U-09, P-L-07
 #[test]
 fn thousands_of_leases_end_in_the_same_second() {
-    upkeep::expiry(&upkeep_options()).unwrap();
+    upkeep::expiry(&upkeep::Options::default()).unwrap();
 }
 
 /// covers: U-10, D-23
 #[test]
 fn members_maintain_their_data_in_every_way_at_once() {
-    upkeep::all_at_once(&upkeep_options()).unwrap();
-}
-
-fn upkeep_options() -> upkeep::Options {
-    upkeep::Options {
-        subject: Some(FERROD.into()),
-        ..Default::default()
-    }
+    upkeep::all_at_once(&upkeep::Options::default()).unwrap();
 }

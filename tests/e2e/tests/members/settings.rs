@@ -9,7 +9,7 @@ use ferrod_harness::{Program, Setup};
 use crate::{FERROCTL, FERROD};
 
 fn run(member: &Setup, words: &[&str]) -> Result<Output> {
-    let mut command = Command::new(FERROCTL);
+    let mut command = Command::new(*FERROCTL);
     command.args(["--endpoints", &member.endpoint(), "--command-timeout=60s"]);
     Ok(command.args(words).output()?)
 }
@@ -17,7 +17,7 @@ fn run(member: &Setup, words: &[&str]) -> Result<Output> {
 #[test]
 fn a_way_back_beyond_the_quota_is_refused() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let setup = Setup::new(Program::new(FERROD), folder.path())?;
+    let setup = Setup::new(Program::new(*FERROD), folder.path())?;
     let ferroctl = |words: &[&str]| run(&setup, words);
     let succeeds = |words: &[&str], said: &str| {
         let output = ferroctl(words)?;

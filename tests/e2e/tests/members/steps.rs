@@ -36,7 +36,7 @@ async fn renew(client: Client, id: i64) -> Result<i64> {
 fn a_renewal_waits_only_for_the_entries_of_its_lease() {
     let [kept, revoked, granted, unknown] = [1, 2, 3, 4];
     run_test(async |folder| {
-        let program = Program::new(FERROD).flag("--election-timeout=3000");
+        let program = Program::new(*FERROD).flag("--election-timeout=3000");
         let mut cluster = Cluster::new(program, folder, 3)?;
         cluster.configure(|_, setup| setup.with_failpoints());
         cluster.start_all().await?;
@@ -84,7 +84,7 @@ fn long_responses_are_whole() {
     const KEYS: usize = 10_000;
     run_test(async |folder| {
         let cluster =
-            Cluster::start(Program::new(FERROD).flag("--max-txn-ops=10000"), folder, 1).await?;
+            Cluster::start(Program::new(*FERROD).flag("--max-txn-ops=10000"), folder, 1).await?;
         let client = cluster.client(0).await?;
         grant(&client, 1).await?;
         let put = |number| RequestOp {
@@ -160,7 +160,7 @@ fn long_responses_are_whole() {
 fn the_metrics_show_a_long_step() {
     const SLEEP: Duration = Duration::from_millis(200);
     run_test(async |folder| {
-        let mut cluster = Cluster::new(Program::new(FERROD), folder, 1)?;
+        let mut cluster = Cluster::new(Program::new(*FERROD), folder, 1)?;
         cluster.configure(|_, setup| setup.with_failpoints());
         cluster.start_all().await?;
         let sleep = format!("sleep({})", SLEEP.as_millis());

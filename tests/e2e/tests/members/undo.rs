@@ -6,7 +6,7 @@ use ferrod_tests::undo::{self, Programs};
 use crate::{FERROCTL, FERROD};
 
 fn programs() -> Programs {
-    Programs::new(Program::new(FERROD), FERROCTL)
+    Programs::new(Program::new(*FERROD), *FERROCTL)
 }
 
 #[test]

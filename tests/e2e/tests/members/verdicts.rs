@@ -16,7 +16,7 @@ use crate::FERROD;
 const WRONG: usize = 2;
 
 fn program() -> Program {
-    Program::new(FERROD).flag("--strict-reconfig-check=false")
+    Program::new(*FERROD).flag("--strict-reconfig-check=false")
 }
 
 /// Changes a value at one of three voters, which finds that out at its next start.

@@ -22,7 +22,7 @@ fn first_of_three(program: Program, folder: &Path) -> Result<Cluster> {
 
 /// Runs ferroctl until it prints these words, which it cannot before the member listens.
 async fn says(endpoints: &str, args: &[&str], words: &str) -> Result<()> {
-    let mut command = Command::new(FERROCTL);
+    let mut command = Command::new(*FERROCTL);
     command
         .args(["--endpoints", endpoints, "--command-timeout=500ms"])
         .args(args);
@@ -36,7 +36,7 @@ async fn says(endpoints: &str, args: &[&str], words: &str) -> Result<()> {
 #[test]
 fn pages_and_tools_say_that_it_waits_for_a_majority() -> Result<()> {
     run_test(async |folder| {
-        let mut cluster = first_of_three(Program::new(FERROD), folder)?;
+        let mut cluster = first_of_three(Program::new(*FERROD), folder)?;
         let url = cluster.setup(0).endpoint();
         says(&url, &["get", "key"], REASON).await?;
         let mut grpc = TcpStream::connect(url.trim_start_matches("http://")).await?;
@@ -79,7 +79,7 @@ fn pages_and_tools_say_that_it_waits_for_a_majority() -> Result<()> {
 fn over_tls_it_says_so_too_and_clients_choose_another_endpoint() -> Result<()> {
     const ANY: &str = "--insecure-skip-tls-verify";
     run_test(async |folder| {
-        let program = Program::new(FERROD).clients_over_tls().flag("--auto-tls");
+        let program = Program::new(*FERROD).clients_over_tls().flag("--auto-tls");
         let cluster = first_of_three(program.clone(), folder)?;
         let other = Cluster::start(program, &folder.join("other"), 1).await?;
         let url = cluster.setup(0).endpoint();

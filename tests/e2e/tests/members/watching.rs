@@ -11,7 +11,7 @@ use crate::FERROD;
 /// The writes go to another member, so nothing but the watch wakes its runtime.
 #[test]
 fn a_watcher_learns_the_revision_of_other_keys_and_then_gets_its_own() {
-    let program = Program::new(FERROD).flag("--watch-progress-notify-interval=100ms");
+    let program = Program::new(*FERROD).flag("--watch-progress-notify-interval=100ms");
     run_test(async |folder| {
         let cluster = Cluster::start(program, folder, 2).await?;
         let create = WatchRequest {

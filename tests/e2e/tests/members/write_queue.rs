@@ -28,7 +28,7 @@ const PATIENT: &str = "--election-timeout=50000";
 
 /// With 1, each write is larger than the window, and goes alone.
 fn with_window(bytes: u64) -> Program {
-    Program::new(super::FERROD).flag(format!("--max-inflight-write-bytes={bytes}"))
+    Program::new(*super::FERROD).flag(format!("--max-inflight-write-bytes={bytes}"))
 }
 
 /// A client of one member.
@@ -185,7 +185,7 @@ fn more_prefixes_win_nothing_against_another_user() -> Result<()> {
 #[test]
 fn a_small_write_a_compaction_and_an_alarm_do_not_wait_for_a_full_window() -> Result<()> {
     run_test(async |folder| {
-        let scene = Scene::alone(Program::new(super::FERROD).flag(PATIENT), folder).await?;
+        let scene = Scene::alone(Program::new(*super::FERROD).flag(PATIENT), folder).await?;
         scene.set_disk("pause").await?;
         let mut puts = Vec::from([(); 5].map(|()| scene.send(put("flood/a", 1 << 20))));
         scene.wait_for(QUEUED, |count| count == 2).await?;
@@ -252,14 +252,14 @@ fn a_write_that_is_refused_or_cancelled_in_the_queue_is_never_applied() -> Resul
             "short/",
             "-w=json",
         ];
-        let rows: Value = serde_json::from_str(&tool(Path::new(super::FERROCTL), &args)?)?;
+        let rows: Value = serde_json::from_str(&tool(Path::new(*super::FERROCTL), &args)?)?;
         ensure!(rows[0]["refused"] == 1 && rows[0]["queued_microseconds"].as_u64() > Some(0));
         let page: Value = serde_json::from_slice(&pages::get(&url, "/usage").await?.body)?;
         ensure!(
             page["callers"].as_array().unwrap().contains(&rows[0]),
             "{page}"
         );
-        let top = tool(Path::new(super::FERROCTL), &["--endpoints", &url, "top"])?;
+        let top = tool(Path::new(*super::FERROCTL), &["--endpoints", &url, "top"])?;
         ensure!(top.contains("QUEUED REFUSED/S"), "{top}");
         let report = pages::get(&url, "/dashboard/members").await?.text();
         ensure!(report.contains(r#""refused":[["#) && report.contains(r#""queued":[["#));
@@ -397,7 +397,7 @@ fn queued_writes_outlast_a_leader_that_dies_with_a_full_window() -> Result<()> {
 #[test]
 fn the_backlog_has_room_for_the_windows_of_all_members() -> Result<()> {
     run_test(async |folder| {
-        let mut cluster = Cluster::new(Program::new(super::FERROD), folder, 3)?;
+        let mut cluster = Cluster::new(Program::new(*super::FERROD), folder, 3)?;
         cluster.configure(|_, setup| setup.with_failpoints());
         cluster.start_all().await?;
         let leader = cluster.leader().await?;

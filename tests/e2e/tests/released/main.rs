@@ -3,23 +3,23 @@
 mod examples;
 mod names;
 
+use ferrod_harness::Cases;
+use ferrod_harness::parallel::side_by_side;
 use ferrod_tests::released::{Programs, data, interface};
 
 fn programs() -> Programs {
-    Programs::current(env!("CARGO_BIN_EXE_ferrod-under-test").as_ref())
+    Programs::current(&ferrod_harness::binaries::ferrod().expect("cargo has built it"))
 }
 
 /// covers: P-R-01
 #[test]
 fn the_data_of_all_releases_open_whole() {
-    let archives = data::archives().unwrap();
-    assert!(!archives.is_empty());
-    let failures = archives.iter().filter_map(|archive| {
-        let error = data::opens_whole(&programs(), archive).err()?;
-        Some(format!("{}: {error:#}", archive.display()))
+    let cases = Cases::default();
+    side_by_side(&data::archives().unwrap(), 4, |archive| {
+        let name = archive.display().to_string();
+        cases.run(&name, || data::opens_whole(&programs(), archive));
     });
-    let failures: Vec<String> = failures.collect();
-    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    cases.finish().unwrap();
 }
 
 /// covers: P-R-02

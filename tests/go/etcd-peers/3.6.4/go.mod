@@ -1,4 +1,4 @@
-// A release of etcd that is a peer of ferrod in tests. `cargo xtask install etcd-peers` builds it.
+// A release of etcd that is a peer of ferrod in tests. `cargo xtask install etcd-3.6.4` builds it.
 module ferrod/tests/go/etcd-peers/3.6.4
 
 go 1.26.0

@@ -54,15 +54,7 @@ impl Program {
         self
     }
 
-    /// The program that a suite was asked to test; ferrod if none was named.
-    ///
-    /// # Errors
-    /// When ferrod has not been built.
-    pub fn under_test(subject: Option<&Path>) -> Result<Self> {
-        subject.map_or_else(Self::ferrod, |binary| Ok(Self::new(binary)))
-    }
-
-    /// The server that cargo built beside this program.
+    /// The server under test: see [`binaries::ferrod`].
     ///
     /// # Errors
     /// When it has not been built.

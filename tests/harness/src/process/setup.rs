@@ -171,9 +171,11 @@ impl Setup {
         self
     }
 
-    /// Lets tests set failpoints, for which the program must have been built.
+    /// Lets tests set failpoints, by running the build that has them.
     #[must_use]
     pub fn with_failpoints(mut self) -> Self {
+        let binary = crate::binaries::ferrod_with_failpoints();
+        self.program.binary = binary.expect("cargo builds it before the tests");
         self.has_failpoints = true;
         self
     }

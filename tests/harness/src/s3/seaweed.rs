@@ -44,9 +44,9 @@ impl Seaweed {
     /// Starts it with its data and `weed.log` in `folder`, and waits until its bucket takes files.
     ///
     /// # Errors
-    /// [`NotJudged`](crate::not_judged::NotJudged) if it is not installed, or if it does not start.
+    /// [`NotRun`](crate::not_run::NotRun) if it is not installed, or if it does not start.
     pub fn start(folder: &Path) -> Result<Seaweed> {
-        let mut command = Command::new(binaries::seaweedfs()?);
+        let mut command = Command::new(binaries::installed("seaweedfs", "bin/weed")?);
         std::fs::create_dir_all(folder)?;
         let identities = serde_json::json!({"identities": [{
             "name": "ferrod",

@@ -83,13 +83,11 @@ fn with_full_disk(case: &Case<'_>) -> Members {
     }
 }
 
-/// The last release lacks the flag, and the file overrules these others.
+/// The file overrules these flags.
 fn refused_with_file(case: &Case<'_>) -> Members {
     let script = case.script;
     match script.has_members_file() && !case.is_over {
-        true => script
-            .struck_by(&[Kind::OldImage])
-            .with(script.with_flag(&["name", "force-new-cluster"])),
+        true => script.with_flag(&["name", "force-new-cluster"]),
         false => Members::default(),
     }
 }

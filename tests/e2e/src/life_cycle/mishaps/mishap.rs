@@ -123,7 +123,7 @@ impl<'a> Mishaps<'a> {
                 let image = site
                     .subject
                     .clone()
-                    .binary(binaries::newest_release("ferrod")?);
+                    .binary(binaries::installed("ferrod-0.1.1", "ferrod")?);
                 self.set_image(who, Some(image)).await;
             }
             Kind::EtcdImage => self.set_image(who, Some(Program::etcd()?)).await,

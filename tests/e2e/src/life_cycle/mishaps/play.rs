@@ -25,7 +25,7 @@ use super::world::{self, endpoint};
 use crate::life_cycle::contents::Contents;
 
 /// The level of the newest release, above which it refuses the data.
-const HOLD_FOR_ROLLBACK: &str = "--max-cluster-level=4";
+const HOLD_FOR_ROLLBACK: &str = "--max-cluster-level=5";
 /// How long a state lasts before it is looked at: several restarts of a member that ends at once,
 /// and longer than etcd keeps a silent connection.
 const DWELL: Duration = Duration::from_secs(6);
@@ -72,8 +72,7 @@ impl Play {
         let has_backup = self.script.has_bucket() && self.lineup != Lineup::Etcd;
         let backup = has_backup.then(|| Backup::new(&self.folder)).transpose()?;
         let mut subject = Program::new(&self.subject);
-        // With a members file, the newest release does not start at any level.
-        if self.script.has(&[Kind::OldImage]) && !self.script.has_members_file() {
+        if self.script.has(&[Kind::OldImage]) {
             subject = subject.flag(HOLD_FOR_ROLLBACK);
         }
         let subject = match &backup {

@@ -407,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn the_seeds_of_the_nightly_run_have_300_combinations_and_each_kind() {
+    fn most_seeds_combine_mishaps_and_each_kind_is_drawn() {
         let mut scripts: Vec<Script> = (1..=360).map(Script::draw).collect();
         scripts.retain(|script| script.mishaps.len() > 1);
         assert!(scripts.len() >= 300, "{}", scripts.len());

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use ferrod_harness::disk::SmallDisk;
-use ferrod_harness::programs::{text, tool};
+use ferrod_harness::programs::tool;
 use ferrod_harness::{Program, native};
 
 use super::script::{Kind, Members, Script};
@@ -32,13 +32,6 @@ pub(super) fn command() -> Command {
     command.args(["--pid", "--kill-child", "--mount-proc"]);
     command.args(["sh", "-c", NETWORK, "sh"]);
     command
-}
-
-/// Checks that the system allows [`command`].
-pub(super) fn check() -> Result<()> {
-    let output = command().arg("true").output().context("run unshare")?;
-    ensure!(output.status.success(), "no namespaces: {}", text(&output));
-    Ok(())
 }
 
 pub(super) fn address(member: usize) -> Ipv4Addr {

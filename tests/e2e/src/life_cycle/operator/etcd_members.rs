@@ -59,7 +59,7 @@ impl Operator {
         self.lead(etcd, choice).await?;
         // A proposal for a leader that is about to leave may be lost.
         self.move_leader(through).await?;
-        self.remove(etcd, false).await
+        self.remove(etcd, through).await.map(drop)
     }
 
     fn etcd(&self) -> Result<Program> {
@@ -106,19 +106,5 @@ impl Operator {
         self.move_leader(member).await?;
         self.write_and_check(choice).await?;
         self.use_bucket_beside(member, choice).await
-    }
-
-    async fn move_leader(&mut self, to: usize) -> Result<()> {
-        self.wait_for_leader().await?;
-        let (target, leader) = (
-            self.id(to).await?,
-            self.client(to).await?.status().await?.leader,
-        );
-        for member in self.cluster.members() {
-            if leader != target && self.id(member).await? == leader {
-                self.client(member).await?.move_leader(target).await?;
-            }
-        }
-        self.wait_for_leader().await
     }
 }

@@ -37,9 +37,13 @@ impl Operator {
 
     /// If the level is held, one member is rolled back and upgraded again.
     pub(super) async fn upgrade(&mut self, choice: u8) -> Result<()> {
-        let released = binaries::released("ferrod")?;
-        self.serve_backup(&released, &binaries::released("ferroctl")?, 3)
-            .await?;
+        let released = binaries::installed("ferrod-beta", "ferrod")?;
+        self.serve_backup(
+            &released,
+            &binaries::installed("ferrod-beta", "ferroctl")?,
+            3,
+        )
+        .await?;
         let is_held = choice % 2 == 1;
         self.is_held = is_held;
         let program = match is_held {

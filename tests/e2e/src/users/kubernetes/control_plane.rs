@@ -111,7 +111,7 @@ impl ControlPlane {
         let program = match *program {
             "etcd" if manifest.contains(FERROD) => binaries::ferrod()?,
             // The version that kubeadm chooses.
-            "etcd" => binaries::etcd_3_6("etcd")?,
+            "etcd" => binaries::installed("etcd-3.6", "etcd")?,
             _ => binaries::of_tool("kubernetes", program)?,
         };
         let root = self.machine.root().display();

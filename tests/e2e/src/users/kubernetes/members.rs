@@ -72,7 +72,7 @@ impl Members {
         let settings = std::fs::read_to_string(machine.path("/etc/default/ferrod"))?;
         let mut server = Command::new(match self.servers[member] {
             Server::Ferrod | Server::FerrodOnTrial => binaries::ferrod()?,
-            Server::Etcd36 => binaries::etcd_3_6("etcd")?,
+            Server::Etcd36 => binaries::installed("etcd-3.6", "etcd")?,
         });
         if self.servers[member] == Server::FerrodOnTrial {
             server.arg("--max-cluster-version=3.6");

@@ -101,7 +101,7 @@ fn a_contradicted_member_has_the_lost_writes_and_can_be_replaced() -> Result<()>
         follow(&witness, &said.replace("FILE --data-dir DIR", &filled))?;
         replace_last(&mut cluster, id).await?;
 
-        let restored = Setup::new(FERROD, &folder.join("restored"))?;
+        let restored = Setup::new(*FERROD, &folder.join("restored"))?;
         restore(FERROCTL.as_ref(), &backup, &restored)?;
         serves(&restored, &["key", "lost"])
     })
@@ -168,7 +168,7 @@ fn a_member_joins_once_a_downgrade_is_canceled() -> Result<()> {
 #[test]
 fn discovery_succeeds_with_a_new_token_of_the_right_size() -> Result<()> {
     run_test(async |folder| {
-        let service = Setup::new(FERROD, &folder.join("service"))?.start()?;
+        let service = Setup::new(*FERROD, &folder.join("service"))?.start()?;
         let endpoint = service.setup().endpoint();
         let set_size = |token, size| {
             ctl(
@@ -180,7 +180,7 @@ fn discovery_succeeds_with_a_new_token_of_the_right_size() -> Result<()> {
                 ],
             )
         };
-        let mut cluster = Cluster::new(FERROD, folder, 1)?;
+        let mut cluster = Cluster::new(*FERROD, folder, 1)?;
         cluster.configure(|_, setup| setup.discover_by_token("blue", &endpoint));
         refusal(cluster.setup(0), "failed to join discovery cluster").await?;
         set_size("blue", "2")?;
@@ -194,7 +194,7 @@ fn discovery_succeeds_with_a_new_token_of_the_right_size() -> Result<()> {
         cluster.restart(0).await?;
 
         let second =
-            Setup::new(FERROD, &folder.join("second"))?.discover_by_token("green", &endpoint);
+            Setup::new(*FERROD, &folder.join("second"))?.discover_by_token("green", &endpoint);
         refusal(&second, "cluster is full").await?;
         set_size("red", "1")?;
         serves(&second.discover_by_token("red", &endpoint), &[])
@@ -205,7 +205,7 @@ fn discovery_succeeds_with_a_new_token_of_the_right_size() -> Result<()> {
 fn a_founder_that_was_refused_takes_a_restore() -> Result<()> {
     run_test(async |folder| {
         let mut cluster = with_a_key(folder, 1).await?;
-        let founder = Setup::new(FERROD, &folder.join("founder"))?;
+        let founder = Setup::new(*FERROD, &folder.join("founder"))?;
         let extended = founder
             .clone()
             .others(vec![cluster.setup(0).name_and_url()]);
@@ -221,7 +221,7 @@ fn a_founder_that_was_refused_takes_a_restore() -> Result<()> {
 fn each_restore_names_the_alarms_of_its_backup_and_how_to_end_them() -> Result<()> {
     run_test(async |folder| {
         let url = format!("file://{}/bucket", folder.display());
-        let program = Program::new(FERROD).flag(format!("--backup-url={url}"));
+        let program = Program::new(*FERROD).flag(format!("--backup-url={url}"));
         let mut cluster = Cluster::start(program, folder, 1).await?;
         let member_id = cluster.id(0).await?;
         for alarm in [AlarmType::Nospace, AlarmType::Corrupt] {
@@ -238,7 +238,7 @@ fn each_restore_names_the_alarms_of_its_backup_and_how_to_end_them() -> Result<(
                 .await?;
         }
         let warns = |line: &str| {
-            let output = Command::new(FERROCTL)
+            let output = Command::new(*FERROCTL)
                 .args(line.split(' '))
                 .current_dir(folder)
                 .output()?;
@@ -260,7 +260,7 @@ fn each_restore_names_the_alarms_of_its_backup_and_how_to_end_them() -> Result<(
         warns(&format!("backup export {url} file.db"))?;
         let said = warns("snapshot restore file.db --data-dir=second")?;
 
-        let restored = Setup::new(FERROD, &folder.join("restored"))?;
+        let restored = Setup::new(*FERROD, &folder.join("restored"))?;
         restore(FERROCTL.as_ref(), &folder.join("file.db"), &restored)?;
         let _running = restored.start()?;
         ensure!(ctl(&restored, &["put", "key", "value"]).is_err());

@@ -12,26 +12,9 @@ use crate::{FERROCTL, FERROD};
 fn a_killed_member_loses_nothing() {
     let options = crash::Options {
         rounds: 12,
-        subject: Some(FERROD.into()),
         ..Default::default()
     };
     crash::run(&options).unwrap();
-}
-
-/// covers: P-01, P-KV-01, P-KV-03, P-KV-04
-#[test]
-#[ignore = "an hour: thousands of kills"]
-fn a_member_killed_thousands_of_times_loses_nothing() {
-    for seed in 2..12 {
-        let subject = Some(FERROD.into());
-        let options = crash::Options {
-            rounds: 500,
-            seed,
-            subject,
-            ..Default::default()
-        };
-        crash::run(&options).unwrap();
-    }
 }
 
 /// covers: P-B-01
@@ -82,7 +65,6 @@ fn damaged_members_heal_from_the_others() {
         "a torn commit",
     ];
     let options = damage::Options {
-        subject: Some(FERROD.into()),
         only: only.map(String::from).into(),
     };
     damage::run(&options).unwrap();
@@ -131,12 +113,21 @@ fn members_that_hold_the_same_are_never_accused_for_long() {
 #[test]
 fn members_that_join_or_recover_after_a_restore_have_the_backup() {
     let steps = "auth-on:0,backup:0,restore-on-one:0,add-voter:0,add-learner:1,lose-database:0,damage-database:1,restore-on-all:0,damage-database:2";
-    life_cycle::replay(&Program::new(FERROD), steps).unwrap();
+    life_cycle::replay(&Program::new(*FERROD), steps).unwrap();
+}
+
+/// From one member to five and back. With a choice of 128 or more, the leader removes itself.
+///
+/// covers: M-02, M-03, M-04, M-05, M-08, M-09, P-M-01, P-M-02, P-KV-03, R-050, R-051, R-052, S-03
+#[test]
+fn a_cluster_grows_and_shrinks_under_load() {
+    let steps = "force-new-cluster:0,kill:0,add-learner:0,add-voter:1,add-learner:2,add-voter:3,remove:128,remove:1,remove:129,remove:0,kill-all:0";
+    life_cycle::replay(&Program::new(*FERROD), steps).unwrap();
 }
 
 #[test]
 fn a_file_shrinks_while_clients_write_and_watch() {
-    life_cycle::replay(&Program::new(FERROD), "shrink:0,kill-all:0").unwrap();
+    life_cycle::replay(&Program::new(*FERROD), "shrink:0,kill-all:0").unwrap();
 }
 
 /// The odd member has no data, a raised revision, and another backup.
@@ -145,7 +136,7 @@ fn a_file_shrinks_while_clients_write_and_watch() {
 #[test]
 fn a_member_that_begins_with_other_data_is_refused() {
     let steps = "restore-unequally:0,restore-unequally:4,backup:0,restore-unequally:8";
-    life_cycle::replay(&Program::new(FERROD), steps).unwrap();
+    life_cycle::replay(&Program::new(*FERROD), steps).unwrap();
 }
 
 /// covers: M-11

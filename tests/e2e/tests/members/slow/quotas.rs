@@ -16,13 +16,13 @@ const EVENTS_ARE_FULL: &str = "etcdserver: prefix quota exceeded: /registry/even
 const MEMORY_IS_FULL: &str = "etcdserver: memory quota exceeded";
 
 fn ferrod(flag: &str) -> Program {
-    Program::new(super::FERROD).flag(flag)
+    Program::new(*crate::FERROD).flag(flag)
 }
 
 fn ferroctl(cluster: &Cluster, words: &str) -> Result<String> {
     let words = format!("--endpoints={} {words}", cluster.setup(0).endpoint());
     tool(
-        Path::new(super::FERROCTL),
+        Path::new(*crate::FERROCTL),
         &words.split(' ').collect::<Vec<_>>(),
     )
 }
@@ -105,7 +105,7 @@ fn one_key_that_is_rewritten_stops_until_the_next_compaction() -> Result<()> {
 #[test]
 fn a_limit_leaks_through_a_member_without_it_which_can_then_start_with_it() -> Result<()> {
     run_test(async |folder| {
-        let mut cluster = Cluster::new(Program::new(super::FERROD), folder, 3)?;
+        let mut cluster = Cluster::new(Program::new(*crate::FERROD), folder, 3)?;
         cluster.configure(|member, setup| {
             if member == 0 {
                 setup
@@ -204,7 +204,7 @@ fn a_member_whose_memory_is_full_restarts_and_has_a_way_out() -> Result<()> {
 #[test]
 fn members_take_the_keys_that_a_quorum_can_hold() -> Result<()> {
     run_test(async |folder| {
-        let mut cluster = Cluster::new(Program::new(super::FERROD), folder, 3)?;
+        let mut cluster = Cluster::new(Program::new(*crate::FERROD), folder, 3)?;
         cluster.configure(|member, setup| {
             setup.flag(format!("--quota-memory-bytes={}", [-1, 2000, 1][member]))
         });
@@ -228,7 +228,7 @@ fn members_take_the_keys_that_a_quorum_can_hold() -> Result<()> {
 fn a_delete_that_does_not_fit_in_memory_is_refused_and_works_in_parts() -> Result<()> {
     run_test(async |folder| {
         let limit = ["prlimit", "--data=400000000"].map(Into::into);
-        let program = Program::new(super::FERROD).launcher(limit.into());
+        let program = Program::new(*crate::FERROD).launcher(limit.into());
         let cluster = Cluster::start(program, folder, 1).await?;
         let client = cluster.client(0).await?;
         client

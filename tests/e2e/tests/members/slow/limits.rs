@@ -1,18 +1,8 @@
-//! Bad input, and requests that would take too much.
+//! Bad peers, and requests that would take too much.
 
-use ferrod_tests::{answers, bad_input, large_responses, limits};
+use ferrod_tests::{answers, large_responses, limits, mixed};
 
 use crate::FERROD;
-
-/// covers: P-A-09, U-03, U-04, U-06
-#[test]
-fn bad_input_is_refused_with_a_reason() {
-    let options = bad_input::Options {
-        subject: Some(FERROD.into()),
-        ..Default::default()
-    };
-    bad_input::run(&options).unwrap();
-}
 
 /// Each revision is a watch response of its own, no message is too long for its client, and
 /// streamed ranges are sorted.
@@ -67,7 +57,6 @@ fn large_requests_cost_little_more_than_their_size() {
         bytes: 100_000,
         only: only.map(String::from).into(),
         time: false,
-        subject: Some(FERROD.into()),
     };
     assert!(ferrod_tests::amplification::large_requests(&options).unwrap() > 100);
 }
@@ -81,7 +70,6 @@ fn ordinary_clients_are_served_beside_a_greedy_one() {
         bytes: 0,
         only: only.into(),
         time: false,
-        subject: Some(FERROD.into()),
     };
     assert_eq!(
         ferrod_tests::amplification::greedy_clients(&options).unwrap(),
@@ -92,14 +80,14 @@ fn ordinary_clients_are_served_beside_a_greedy_one() {
 /// covers: U-14
 #[test]
 fn unread_lists_hold_up_no_other_client() {
-    ferrod_tests::amplification::unread_lists(FERROD).unwrap();
+    ferrod_tests::amplification::unread_lists(*FERROD).unwrap();
 }
 
 /// covers: U-14
 #[test]
 fn unread_responses_of_many_connections_are_bounded() {
     use ferrod_tests::amplification::{Unread, unread_responses};
-    unread_responses(FERROD, Unread::TxnThatReads).unwrap();
+    unread_responses(*FERROD, Unread::TxnThatReads).unwrap();
 }
 
 /// covers: U-13
@@ -112,4 +100,14 @@ fn a_short_transaction_cannot_exhaust_the_members() {
 #[test]
 fn unread_responses_to_writes_are_bounded() {
     large_responses::that_are_not_read_are_bounded(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn bad_requests_streams_and_snapshots_of_an_etcd_are_refused() {
+    mixed::bad_input_is_refused(FERROD.as_ref()).unwrap();
+}
+
+#[test]
+fn no_cluster_begins_with_an_old_etcd() {
+    mixed::an_old_etcd_is_refused(FERROD.as_ref()).unwrap();
 }

@@ -18,7 +18,7 @@ use tonic::{Code, Status};
 
 /// Values take their full length on disk.
 fn plain() -> Program {
-    Program::new(super::FERROD).flag("--backend-compression=false")
+    Program::new(*crate::FERROD).flag("--backend-compression=false")
 }
 
 /// Long values also need adjacent pages.
@@ -102,7 +102,7 @@ pub(super) async fn wait_for_page(
         .with_context(|| format!("{path} does not say {words:?}"))
 }
 
-/// Runs a test with one member on a small disk, where this user may mount one.
+/// Runs a test with one member on a small disk.
 fn on_small_disk(
     program: Program,
     test: impl AsyncFnOnce(&mut Cluster, &SmallDisk) -> Result<()>,
@@ -114,10 +114,7 @@ fn on_small_disk(
         let wal_dir = format!("--wal-dir={}", folder.join("wal").display());
         cluster.configure(|_, setup| setup.flag(&wal_dir));
         std::fs::create_dir_all(&data_dir)?;
-        let Ok(disk) = SmallDisk::mount(&data_dir, "128m") else {
-            eprintln!("not run: no small disk can be mounted");
-            return Ok(());
-        };
+        let disk = SmallDisk::mount(&data_dir, "128m")?;
         cluster.start_all().await?;
         test(&mut cluster, &disk).await
     })
@@ -160,7 +157,7 @@ fn a_restored_member_and_one_that_joins_it_pack_their_rows() -> Result<()> {
         for key in 0..300 {
             client.put(key.to_string(), value.clone()).await?;
         }
-        let (ferroctl, backup) = (Path::new(super::FERROCTL), folder.join("backup.db"));
+        let (ferroctl, backup) = (Path::new(*crate::FERROCTL), folder.join("backup.db"));
         let endpoint = format!("--endpoints={}", cluster.setup(0).endpoint());
         tool(
             ferroctl,
@@ -295,7 +292,7 @@ fn an_alarm_shows_everywhere_after_a_restart() -> Result<()> {
         raise_no_space(&cluster, 0).await?;
         cluster.stop(0).await?;
         cluster.restart(0).await?;
-        let ferroctl = Path::new(super::FERROCTL);
+        let ferroctl = Path::new(*crate::FERROCTL);
         let endpoints = format!("--endpoints={}", cluster.setup(0).endpoint());
         let gauges = async || -> Result<[f64; 2]> {
             let alarms = cluster.metric(0, "etcd_debugging_server_alarms").await?;

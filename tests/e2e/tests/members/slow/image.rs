@@ -25,7 +25,7 @@ fn install(file: &str, root: &Path, path: &str) -> Result<()> {
 fn all_backup_and_undo_commands_run_with_a_read_only_root() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let root = folder.path();
-    for (program, name) in [(FERROD, "ferrod"), (FERROCTL, "ferroctl")] {
+    for (program, name) in [(*FERROD, "ferrod"), (*FERROCTL, "ferroctl")] {
         install(program, root, &format!("usr/local/bin/{name}"))?;
         // Unlike those of the image, these programs need the C library.
         let libraries = tool("ldd".as_ref(), &[program])?;
