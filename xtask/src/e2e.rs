@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use anyhow::Result;
 use serde_json::Value;
 
-use crate::{install, shell, suites};
+use crate::{install, shell};
 
 /// Cargo reuses compiled crates only between commands that select the same packages and kinds of
 /// targets, so every suite uses these.
@@ -16,12 +16,12 @@ pub(crate) const EVERYTHING: [&str; 3] = [
     "--features=ferrod-tests/suites",
 ];
 
-/// Runs the program with `args`. Without arguments it lists the suites.
-pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
+/// Runs the program with `args`, after installing `tools`. Without arguments it lists the suites.
+pub(crate) fn run(root: &Path, args: &[String], tools: &[String]) -> Result<()> {
     let mut program = program(root, "e2e")?;
-    for tool in suites::tools_for(&[&["e2e".to_owned()], args].concat())? {
+    for tool in tools {
         // These arguments may not need it; otherwise the suite says that it is missing.
-        if let Err(error) = install::ensure(root, &tool) {
+        if let Err(error) = install::ensure(root, tool) {
             eprintln!("warning: {error:#}");
         }
     }

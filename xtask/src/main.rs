@@ -208,7 +208,7 @@ fn run(command: Command) -> Result<()> {
         }
         Command::Records => released::check_records(root),
         Command::Tidy => tidy::run(root),
-        Command::E2e { args } => e2e::run(root, &args),
+        Command::E2e { args } => e2e::run(root, &args, &suites::tools_for(&args)?),
         Command::Certs { folder } => shell::run(
             e2e::program(root, "e2e")?
                 .args(["tls", "--write"])

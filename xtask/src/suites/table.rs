@@ -140,14 +140,14 @@ pub(super) fn named(suites: &[Suite], names: &[String]) -> Result<Vec<Suite>> {
     Ok(suites.iter().filter(is_chosen).cloned().collect())
 }
 
-/// The tools of the first suite of the release check whose command begins with most of these words.
+/// The tools of the first suite of the release check whose arguments begin with most of these words.
 pub(crate) fn tools_for(words: &[String]) -> Result<Vec<String>> {
     let shared = |suite: &Suite| {
-        let pairs = suite.command.split(' ').zip(words);
+        let pairs = suite.command.split(' ').skip(1).zip(words);
         pairs.take_while(|(ours, given)| ours == given).count()
     };
     let closest = suites(Size::Release)?.into_iter().rev().max_by_key(shared);
-    let needs = closest.filter(|suite| shared(suite) > 1).map(|it| it.needs);
+    let needs = closest.filter(|suite| shared(suite) > 0).map(|it| it.needs);
     let tools = needs.iter().flatten();
     Ok(tools
         .filter_map(|need| need.strip_prefix(INSTALL).map(str::to_owned))
