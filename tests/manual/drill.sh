@@ -24,7 +24,7 @@ drill() {
   [[ $("${client[@]}" endpoint health 2>&1 | grep -c 'is healthy: successfully committed proposal') == 3 ]] || fail 'not all are healthy'
   prints "$api"$'\nk8s' "${client[@]}" get "$api"
   prints 'etcdctl version: 3.' "${client[@]}" version
-  (($("${client[@]}" get / --prefix --keys-only | grep -c .) >= objects)) || fail 'not all keys are listed'
+  (($("${client[@]}" get / --prefix --keys-only | grep -c .) == objects)) || fail 'not all keys are listed'
   "$1" --endpoints=https://10.0.0.1:2379 snapshot save "$backup"
   lose 1 2 3
   for host in 1 2 3; do

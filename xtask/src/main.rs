@@ -146,6 +146,9 @@ enum Command {
         /// A folder with `ferrod` and `ferroctl`, instead of building them
         #[arg(long)]
         programs: Option<std::path::PathBuf>,
+        /// Accept programs that are not static, whose packages cannot be installed for a test
+        #[arg(long)]
+        dynamic: bool,
     },
     /// Uses the last commit by its git URL, as a stranger would
     Installation {
@@ -182,7 +185,7 @@ fn run(command: Command) -> Result<()> {
         false => &[],
     };
     match command {
-        Command::Ci(options) => suites::ci(root, options),
+        Command::Ci(options) => suites::ci(root, &options),
         Command::ReleaseCheck(options) => suites::release_check(root, &options),
         Command::Nightly { options, minutes } => suites::nightly(root, &options, minutes),
         Command::Compile => e2e::compile(root),
@@ -218,7 +221,11 @@ fn run(command: Command) -> Result<()> {
         Command::Bench { args } => bench::run(root, &args),
         Command::Sim { args } => sim::run(root, &args),
         Command::Programs { folder } => package::build_programs(root, &folder),
-        Command::Package { kinds, programs } => package::run(root, &kinds, programs.as_deref()),
+        Command::Package {
+            kinds,
+            programs,
+            dynamic,
+        } => package::run(root, &kinds, programs.as_deref(), dynamic),
         Command::Installation { way, unoptimised } => {
             installation::run(root, way, profile(unoptimised))
         }

@@ -15,8 +15,9 @@ mod programs;
 
 use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
+use crate::not_run::NotRun;
 use crate::shell::{self, empty_folder};
 use programs::Programs;
 
@@ -38,7 +39,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 ///
 /// # Errors
 /// If a package cannot be built, or fails a check.
-pub(crate) fn run(root: &Path, kinds: &[Kind], ready: Option<&Path>) -> Result<()> {
+pub(crate) fn run(root: &Path, kinds: &[Kind], ready: Option<&Path>, dynamic: bool) -> Result<()> {
     let folder = shell::target(root).join("packages");
     std::fs::create_dir_all(&folder)?;
     // Each preparation trains and builds the server anew.
@@ -55,6 +56,10 @@ pub(crate) fn run(root: &Path, kinds: &[Kind], ready: Option<&Path>) -> Result<(
         let kilobytes = package.metadata()?.len().div_ceil(1000);
         println!("{} has {kilobytes} kB", package.display());
     }
+    ensure!(
+        dynamic || prepared.is_none_or(|programs| programs.are_static),
+        NotRun::because("the packages were not installed: these programs are not static")
+    );
     Ok(())
 }
 

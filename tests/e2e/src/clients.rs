@@ -145,9 +145,9 @@ fn port(member: &Member) -> String {
 fn call(command: &mut Command) -> Result<()> {
     const LIMIT: Duration = Duration::from_secs(600);
     let program = command.get_program().to_string_lossy().into_owned();
-    let mut child = command
-        .spawn()
-        .with_context(|| format!("start {program}: `cargo xtask install` brings what is needed"))?;
+    let mut child = command.spawn().with_context(|| {
+        format!("start {program}: `cargo xtask e2e clients` installs what is needed")
+    })?;
     let ended = async { Ok(poll(LIMIT, async || child.try_wait().transpose()).await) };
     let ended = block_on(ended)?;
     match ended {

@@ -119,7 +119,10 @@ pub fn run(options: &Options) -> Result<()> {
 
 fn judge(test: &str, output: &str) -> Result<()> {
     let Tally { passes, others } = Tally::of(test, output);
-    let is_telling = |line: &&str| line.contains("rror") || line.contains("--- FAIL");
+    let is_telling = |line: &&str| {
+        !line.trim_start().starts_with('{')
+            && (line.contains("rror") || line.contains("--- FAIL") || line.contains(" \t "))
+    };
     let telling = Vec::from_iter(output.lines().filter(is_telling).take(8)).join("\n");
     ensure!(
         passes > 0 && others == 0 && output.lines().any(|line| line == "PASS"),

@@ -86,7 +86,7 @@ pub fn run(options: &Options) -> Result<()> {
         let steps = operation::plan(&operations, seed, options.steps, &mut covered);
         println!("seed {seed}: {}", list(&steps));
         if let Err(error) = live(&program, mode, &steps) {
-            println!("{error:#}\nlooking for a shorter sequence");
+            println!("FAILED: {error:#}\nlooking for a shorter sequence");
             let fails = |steps: &[Step]| live(&program, mode, steps).is_err();
             let shrunk = list(&shrink(steps, fails));
             return Err(error.context(format!(

@@ -54,8 +54,10 @@ pub fn run(options: &Options) -> Result<()> {
     let cases = Cases::default();
     side_by_side(&pages, JOBS, |page| {
         cases.run(page, || {
-            let mut bash = Command::new("timeout");
-            bash.args(["600", "bash"]).arg(script(page));
+            let mut bash = Command::new("setpriv");
+            // The time is also up when this program is killed.
+            bash.args(["--pdeathsig=ALRM", "timeout", "--signal=KILL", "900"]);
+            bash.arg("bash").arg(script(page));
             let output = bash.env("PATH", &path).output().context("start bash")?;
             ensure!(
                 output.status.success(),

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, bail};
 
 use super::profile;
 use crate::{install, shell};
@@ -36,12 +36,6 @@ impl Programs {
         }
         let ferrod = folder.join("ferrod");
         let are_static = is_static(&std::fs::read(&ferrod)?);
-        ensure!(are_static || ready.is_some(), "the server is not static");
-        if !are_static {
-            println!(
-                "the packages are not tried on their own, because these programs need libraries of this machine"
-            );
-        }
         Ok(Programs {
             ferrod,
             ferroctl: folder.join("ferroctl"),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 
 use super::now;
-use super::results::{Outcome, Verdict};
+use super::results::{Outcome, TIME_IS_UP, Verdict};
 use super::table::{Load, Suite};
 use crate::not_run::{self, NotRun};
 use crate::shell;
@@ -35,7 +35,7 @@ impl Shell {
         let (verdict, note) = match ended.and_then(|()| summary(&text)) {
             Ok(summary) => (Verdict::Passed, summary),
             Err(_) if took >= left && !text.contains("FAILED") => {
-                (Verdict::NotRun, "the time of the run is up".to_owned())
+                (Verdict::NotRun, TIME_IS_UP.to_owned())
             }
             Err(_) if took >= limit => (Verdict::Failed, "killed at its limit".to_owned()),
             Err(error) if error.is::<NotRun>() => {
@@ -58,9 +58,9 @@ impl Shell {
     fn execute(&self, suite: &Suite, limit: Duration, log: &Path) -> Result<()> {
         let log = File::create(log)?;
         let niceness = if suite.load == Load::Computes { 19 } else { 0 };
-        // `timeout` leads a process group, and ends it also when this program is killed.
+        // `timeout` leads a process group, and kills it also when this program is killed.
         let mut child = shell::command("setpriv", &self.root)
-            .args(["--pdeathsig=TERM", "timeout", "--kill-after=10"])
+            .args(["--pdeathsig=ALRM", "timeout", "--signal=KILL"])
             .arg((limit.as_secs() + 1).to_string())
             .args([
                 "nice",

@@ -12,6 +12,8 @@ use crate::not_run::NotRun;
 
 const FILE: &str = "results.json";
 
+pub(super) const TIME_IS_UP: &str = "the time of the run is up";
+
 /// The characters of a note that the table shows.
 const NOTE_MAX: usize = 110;
 
@@ -77,6 +79,12 @@ impl Results {
     }
 
     pub(super) fn add(&mut self, name: &str, outcome: Outcome) {
+        // A skip clears no failure, and a round that was cut short no pass of an earlier one.
+        match self.verdict(name) {
+            Verdict::Failed if outcome.verdict == Verdict::NotRun => return,
+            Verdict::Passed if outcome.note == TIME_IS_UP => return,
+            _ => {}
+        }
         let attempts = self.attempts.entry(name.to_owned()).or_default();
         attempts.push(outcome);
     }
@@ -102,11 +110,13 @@ impl Results {
         table.load_preset(presets::ASCII_MARKDOWN);
         table.set_header(["Suite", "Result", "Minutes", "Note"]);
         let missing = Outcome::not_run("no result yet".to_owned());
+        let mut repeated = String::new();
         for Suite { name, .. } in suites {
             let (last, earlier) = self.attempts(name).split_last().unwrap_or((&missing, &[]));
             let mut result = last.verdict.text().to_owned();
             if earlier.iter().any(|it| it.verdict == Verdict::Failed) {
                 result += ", FAILED before";
+                repeated += &format!("; {name} FAILED before");
             }
             let note = last.note.chars().filter(|it| !it.is_control());
             let note = note.take(NOTE_MAX).collect();
@@ -115,7 +125,7 @@ impl Results {
         table.add_row(["all, side by side", "", &format!("{:.1}", self.minutes)]);
         let [passed, failed, not_run] = [Verdict::Passed, Verdict::Failed, Verdict::NotRun]
             .map(|verdict| self.names(suites, verdict).len());
-        format!("{table}\n\n{passed} passed, {failed} failed, {not_run} not run")
+        format!("{table}\n\n{passed} passed, {failed} failed, {not_run} not run{repeated}")
     }
 
     /// # Errors

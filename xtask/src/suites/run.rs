@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 
 use super::process::Shell;
-use super::results::{Outcome, Results, Verdict};
-use super::table::Suite;
+use super::results::{Outcome, Results, TIME_IS_UP, Verdict};
+use super::table::{PROGRAMS, Suite};
 use super::{now, schedule};
 
 /// The longest time without a line of progress.
@@ -27,10 +27,26 @@ pub(super) struct Run<'a> {
 
 impl Run<'_> {
     /// Runs those of the `chosen` suites that have neither passed nor failed, or with `again` all
-    /// of them. Prints the table, and returns its suites: these, and the needs that have failed.
-    pub(super) fn complete(&self, chosen: &[Suite], again: bool) -> Result<(Results, Vec<Suite>)> {
+    /// of them.
+    pub(super) fn complete(&self, chosen: &[Suite], again: bool) -> Result<Results> {
         let mut results = Results::load(&self.folder)?;
         let is_among = |suites: &[Suite], name: &str| suites.iter().any(|it| it.name == name);
+        let is_rebuilt =
+            again && is_among(chosen, PROGRAMS) || !self.folder.join(PROGRAMS).exists();
+        // Each build has its own training, so a pass holds only for the one that was tested.
+        for Suite { name, needs, .. } in self.suites.iter().filter(|_| is_rebuilt) {
+            let depends = needs.iter().chain([name]).any(|need| need == PROGRAMS);
+            if depends
+                && is_among(&self.suites, PROGRAMS)
+                && results.verdict(name) == Verdict::Passed
+            {
+                results.add(
+                    name,
+                    Outcome::not_run("the programs were built again".to_owned()),
+                );
+            }
+        }
+        results.save(&self.folder)?;
         let mut pending: Vec<Suite> = Vec::new();
         for suite in self.suites.iter().rev() {
             let verdict = results.verdict(&suite.name);
@@ -41,14 +57,21 @@ impl Run<'_> {
                 pending.insert(0, suite.clone());
             }
         }
-        self.side_by_side(pending.clone(), &mut results)?;
+        self.side_by_side(pending, &mut results)?;
+        Ok(results)
+    }
+
+    /// Prints the table of the `chosen` suites and of their needs that have failed, and returns these.
+    pub(super) fn report(&self, chosen: &[Suite], results: &Results) -> Vec<Suite> {
         let mut shown = self.suites.clone();
         shown.retain(|Suite { name, .. }| {
-            is_among(chosen, name)
-                || is_among(&pending, name) && results.verdict(name) == Verdict::Failed
+            let has_failed = results.verdict(name) == Verdict::Failed;
+            chosen
+                .iter()
+                .any(|it| it.name == *name || has_failed && it.needs.contains(name))
         });
         println!("\n{}", results.table(&shown));
-        Ok((results, shown))
+        shown
     }
 
     fn side_by_side(&self, mut pending: Vec<Suite>, results: &mut Results) -> Result<()> {
@@ -100,7 +123,7 @@ impl Run<'_> {
     /// Why a suite cannot start, now that it is its turn.
     fn obstacle(&self, suite: &Suite, results: &Results) -> Option<String> {
         if self.time_left().is_zero() {
-            return Some("the time of the run is up".to_owned());
+            return Some(TIME_IS_UP.to_owned());
         }
         suite.needs.iter().find_map(|need| {
             let Outcome { verdict, note, .. } = results.attempts(need).last()?;

@@ -17,7 +17,8 @@ fn run_of(rows: &[&str]) -> (tempfile::TempDir, Run<'static>) {
 
 fn finish(run: &Run, again: bool) -> (Result<()>, String) {
     let chosen = table::named(&run.suites, &[]).unwrap();
-    let (results, shown) = run.complete(&chosen, again).unwrap();
+    let results = run.complete(&chosen, again).unwrap();
+    let shown = run.report(&chosen, &results);
     (results.judge(&shown), results.table(&shown))
 }
 
@@ -59,6 +60,20 @@ fn a_second_run_repeats_only_what_is_missing_and_hides_no_failure() {
         );
     }
     assert!(finish(&run, true).1.contains("passed, FAILED before"));
+}
+
+#[test]
+fn new_programs_are_tested_anew_and_a_skip_clears_no_failure() {
+    let (folder, run) = run_of(&[
+        "programs|timed|1||mkdir programs",
+        "a|waits|1|programs|exit $(cat code)",
+    ]);
+    for (code, again) in [("0", false), ("1", false), ("77", true)] {
+        std::fs::write(folder.path().join("code"), code).unwrap();
+        let error = finish(&run, again).0.err().map(|error| error.to_string());
+        assert_eq!(error.as_deref(), (code != "0").then_some("FAILED: a"));
+        std::fs::remove_dir(folder.path().join("programs")).unwrap();
+    }
 }
 
 #[test]

@@ -78,6 +78,8 @@ impl Operator {
         );
         if as_leader {
             self.move_leader(member).await?;
+            let leader = self.client(member).await?.status().await?.leader;
+            ensure!(leader == self.id(member).await?, "another member leads");
             let refused = self
                 .client(through)
                 .await?
@@ -129,7 +131,8 @@ impl Operator {
         self.cluster.restart(0).await?;
         self.cluster
             .configure(|_, setup| setup.flag("--force-new-cluster=false"));
-        if let Some(lost) = lost {
+        // A restored member is refused too, but does not stop on the word of a single peer.
+        if let Some(lost) = lost.filter(|_| self.restores_count == 0) {
             is_not_accepted(lost).await?;
         }
         self.all_vote().await
