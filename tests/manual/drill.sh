@@ -14,7 +14,9 @@ objects=100000 backup=$SCRATCH/snapshot.db
 api=/registry/apiregistration.k8s.io/apiservices/v1.apps
 
 contents() {
-  at "$1" get '' --prefix --write-out=fields | grep -avE '^"(ClusterID|MemberID|RaftTerm)"' | sha256sum
+  at "$1" get '' --prefix | sha256sum
+  at "$1" endpoint hashkv | cut -d, -f2
+  at "$1" get '' --prefix --keys-only --write-out=fields | grep -avE '^"(ClusterID|MemberID|RaftTerm)"' | sha256sum
   at "$1" lease list | sort
 }
 
