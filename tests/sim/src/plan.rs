@@ -152,7 +152,7 @@ impl Plan {
         let mut rng = Rng::with_seed(seed ^ 0x5eed);
         let members = [1, 2, 3, 3, 3, 5][rng.usize(0..6)];
         let value_bytes_max = [40, 40, 40, 40, 40_000][rng.usize(0..5)];
-        Plan {
+        let plan = Plan {
             seed,
             members,
             uncallable: (rng.u8(0..6) == 0).then(|| rng.u64(1..=members)),
@@ -178,6 +178,27 @@ impl Plan {
             is_restored: seed % 5 == 3,
             has_impatient_clients: seed % 7 < 2,
             has_etcds: has_etcds(seed),
+        };
+        match seed % 50 {
+            41 => plan.with_two_leaders(),
+            _ => plan,
+        }
+    }
+
+    /// A leader is cut off with one of four followers, where a client reads just after the others
+    /// have a new leader. Other plans hardly ever come to that.
+    fn with_two_leaders(self) -> Plan {
+        Plan {
+            members: 5,
+            troubles: vec![Trouble::Partition],
+            trouble_every: ms(3_000),
+            troubles_last: ms(40_000),
+            operates_every: None,
+            value_bytes_max: 40,
+            // Many of them wait for a write that cannot be committed.
+            clients: 40,
+            think: ms(600),
+            ..self
         }
     }
 }
