@@ -5,6 +5,10 @@
 //! `/etc/resolv.conf` that names this server. That needs Linux and root; otherwise the suite
 //! reports that it did not run.
 
+#[cfg_attr(
+    not(feature = "suites"),
+    expect(dead_code, reason = "only suites delay names")
+)]
 pub(crate) mod name_server;
 mod service;
 
