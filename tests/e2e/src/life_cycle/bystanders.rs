@@ -1,7 +1,7 @@
-//! A client that writes and one that watches while an operation is under way.
+//! Clients that write and one that watches while an operation is under way.
 //!
 //! The outcome of some writes is unknown, so the model learns the history from the watcher, once that
-//! is found to agree with all that the writer was told. All writes belong to one lease. When it is
+//! is found to agree with all that the writers were told. All writes belong to one lease. When it is
 //! revoked, none of them can arrive late.
 
 use std::collections::BTreeSet;
@@ -20,11 +20,12 @@ use tokio::task::JoinSet;
 use super::contents::{Contents, Event, changes_in};
 use crate::model::LONG_TTL;
 
-const PAUSE: Duration = Duration::from_millis(20);
+const WRITERS: usize = 4;
+const PAUSE: Duration = Duration::from_millis(50);
 /// Time after which a write is given up.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The two clients, which use all members.
+/// The clients, which use all members.
 pub(super) struct Bystanders {
     lease: i64,
     writer: Load,
@@ -46,10 +47,13 @@ impl Bystanders {
             }
         });
         let mut writer = Load::default();
-        writer.add_writer(0, PAUSE, move |put| {
-            let (client, put) = (client.clone(), PutRequest { lease, ..put });
-            async move { Ok(tokio::time::timeout(TIMEOUT, client.put_request(put)).await??) }
-        });
+        for number in 0..WRITERS {
+            let client = client.clone();
+            writer.add_writer(number, PAUSE, move |put| {
+                let (client, put) = (client.clone(), PutRequest { lease, ..put });
+                async move { Ok(tokio::time::timeout(TIMEOUT, client.put_request(put)).await??) }
+            });
+        }
         Ok(Bystanders {
             lease,
             writer,
@@ -58,7 +62,7 @@ impl Bystanders {
         })
     }
 
-    /// Ends both, checks what they have seen, and adds it to the model.
+    /// Ends them, checks what they have seen, and adds it to the model.
     pub(super) async fn end(mut self, contents: &mut Contents, client: &Client) -> Result<()> {
         if self.writer.acknowledged() == 0 {
             self.writer.progress(1).await?;

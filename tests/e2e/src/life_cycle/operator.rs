@@ -61,7 +61,7 @@ impl Operator {
         // Without the check, members can change without waiting for seconds after each start.
         let program = program
             .clone()
-            .flag("--strict-reconfig-check=false")
+            .default_flag("--strict-reconfig-check=false")
             // A variable, because earlier releases refuse the flag.
             .variable("ETCD_INDEX_CHECKPOINT_BYTES", "1000")
             .variable("ETCD_AUTO_DEFRAG_DELAY", "200ms")

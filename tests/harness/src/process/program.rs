@@ -78,6 +78,13 @@ impl Program {
         self
     }
 
+    /// Adds a flag that any other one of the same name overrides.
+    #[must_use]
+    pub fn default_flag(mut self, flag: &str) -> Self {
+        self.flags.insert(0, flag.to_owned());
+        self
+    }
+
     /// Sets a variable of the process's environment.
     #[must_use]
     pub fn variable(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {

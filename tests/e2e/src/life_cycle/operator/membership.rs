@@ -3,7 +3,7 @@
 use std::process::ExitStatus;
 
 use anyhow::{Context, Result, ensure};
-use ferrod_client::KeyRange;
+use ferrod_client::{Error, KeyRange};
 use ferrod_harness::clock::poll;
 use ferrod_harness::{PATIENCE, Program, Setup};
 use ferrod_proto::ApiError;
@@ -23,9 +23,9 @@ impl Operator {
     ) -> Result<()> {
         let client = self.client(through).await?;
         let new = self.cluster.prepare_joining()?;
-        let added = client
-            .member_add(vec![self.cluster.setup(new).advertised_url()], is_learner)
-            .await?;
+        let urls = vec![self.cluster.setup(new).advertised_url()];
+        let added =
+            once_healthy(async || client.member_add(urls.clone(), is_learner).await).await?;
         let id = added.member.context("the new member")?.id;
         if is_learner {
             let early = client
@@ -100,7 +100,8 @@ impl Operator {
 
     pub(super) async fn remove(&mut self, member: usize, through: usize) -> Result<ExitStatus> {
         let id = self.id(member).await?;
-        self.client(through).await?.member_remove(id).await?;
+        let client = self.client(through).await?;
+        once_healthy(async || client.member_remove(id).await).await?;
         let status = self.cluster.wait_end(member).await?;
         self.cluster.forget(member);
         Ok(status)
@@ -163,6 +164,15 @@ impl Operator {
         }
         Ok(())
     }
+}
+
+/// The strict check refuses changes until the members have been connected for some seconds.
+async fn once_healthy<T>(change: impl AsyncFn() -> Result<T, Error>) -> Result<T> {
+    let changed = poll(PATIENCE, async || match change().await {
+        Err(Error::Api(ApiError::UnhealthyCluster)) => None,
+        outcome => Some(outcome),
+    });
+    Ok(changed.await.context("the cluster stays unhealthy")??)
 }
 
 /// A member that was removed is not accepted again: it ends by itself.
