@@ -84,7 +84,13 @@ pub fn run(options: &Options) -> Result<()> {
             let setup = setup(server, folder.path(), &files)?;
             let member = setup.start().with_context(|| format!("{set:?}"))?;
             for client in &clients {
-                let put = put(client, &setup.endpoint(), &files.ca, Some(&files.client));
+                let put = put(
+                    client,
+                    &setup.endpoint(),
+                    &files.ca,
+                    Some(&files.client),
+                    true,
+                );
                 put.with_context(|| format!("{set:?}, {}, {}", name(server), name(client)))?;
             }
             member.kill()?;
@@ -118,7 +124,13 @@ fn identities(server: &Path, clients: &[PathBuf]) -> Result<()> {
         let pair = certificate(identity, &certificates.ca, files, folder);
         let pair = pair.map_err(|error| anyhow!(error))?;
         for client in clients {
-            let outcome = put(client, &setup.endpoint(), &files.ca, pair.as_ref());
+            let outcome = put(
+                client,
+                &setup.endpoint(),
+                &files.ca,
+                pair.as_ref(),
+                is_accepted,
+            );
             let what = || format!("{identity:?}, {}, {}", name(server), name(client));
             ensure!(outcome.is_ok() == is_accepted, "{}: {outcome:?}", what());
         }
@@ -159,12 +171,20 @@ fn certificate(
 }
 
 /// Writes a key through the command line.
-fn put(client: &Path, endpoint: &str, ca: &Path, pair: Option<&KeyPair>) -> Result<()> {
+fn put(
+    client: &Path,
+    endpoint: &str,
+    ca: &Path,
+    pair: Option<&KeyPair>,
+    is_accepted: bool,
+) -> Result<()> {
+    // A client that is refused tries again until its time is over.
+    let timeout = if is_accepted { "60s" } else { "2s" };
     let mut command = Command::new(client);
     command
         .arg(format!("--endpoints={endpoint}"))
         .arg(format!("--cacert={}", ca.display()))
-        .args(["--command-timeout=2s", "put", "key", "value"]);
+        .args(["--command-timeout", timeout, "put", "key", "value"]);
     if let Some(KeyPair { cert, key }) = pair {
         command.arg(format!("--cert={}", cert.display()));
         command.arg(format!("--key={}", key.display()));
