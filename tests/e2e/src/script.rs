@@ -163,7 +163,9 @@ fn compare(
 impl Stage {
     fn start(client: &Path, server: &Path) -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        let member = Setup::new(server, folder.path())?.start()?;
+        // A login must fit into the default dial timeout, also on a busy machine.
+        let setup = Setup::new(server, folder.path())?.flag("--bcrypt-cost=4");
+        let member = setup.start()?;
         let client = client.to_owned();
         Ok(Self {
             client,
