@@ -12,13 +12,13 @@ trap - EXIT
 export ETCDCTL_API=3
 objects=100000 backup=$SCRATCH/snapshot.db
 api=/registry/apiregistration.k8s.io/apiservices/v1.apps
-# As in etcdctl, `get` takes its timeout only from the flag.
-all=(--prefix --command-timeout=5m)
+# As in etcdctl, `get` takes its timeout only from the flag, which conflicts with the variable.
+long() (unset ETCDCTL_COMMAND_TIMEOUT && "$@" --command-timeout=5m)
 
 contents() {
-  at "$1" get '' "${all[@]}" | sha256sum
+  long at "$1" get '' --prefix | sha256sum
   at "$1" endpoint hashkv | cut -d, -f2
-  at "$1" get '' "${all[@]}" --keys-only --write-out=fields | grep -avE '^"(ClusterID|MemberID|RaftTerm)"' | sha256sum
+  long at "$1" get '' --prefix --keys-only --write-out=fields | grep -avE '^"(ClusterID|MemberID|RaftTerm)"' | sha256sum
   at "$1" lease list | sort
 }
 
@@ -28,7 +28,7 @@ drill() {
   [[ $("${client[@]}" endpoint health 2>&1 | grep -c 'is healthy: successfully committed proposal') == 3 ]] || fail 'not all are healthy'
   prints "$api"$'\nk8s' "${client[@]}" get "$api"
   prints 'etcdctl version: 3.' "${client[@]}" version
-  (($("${client[@]}" get / "${all[@]}" --keys-only | grep -c .) == objects)) || fail 'not all keys are listed'
+  (($(long "${client[@]}" get / --prefix --keys-only | grep -c .) == objects)) || fail 'not all keys are listed'
   "$1" --endpoints=https://10.0.0.1:2379 snapshot save "$backup"
   lose 1 2 3
   for host in 1 2 3; do
