@@ -16,6 +16,7 @@ use crate::NetworkFaults;
 use crate::clock::poll;
 
 pub use members_file::Membership;
+pub use membership::until_healthy;
 
 /// A cluster on this machine. Dropping it kills all members.
 #[derive(Debug)]

@@ -79,7 +79,7 @@ use anyhow::{Context, Result};
 pub use any_call::Messages;
 pub use cases::Cases;
 pub use client::Client;
-pub use cluster::{Cluster, Membership};
+pub use cluster::{Cluster, Membership, until_healthy};
 pub use load::{Endpoints, Load, Workload, Written};
 pub use network_faults::{Faults, NetworkFaults};
 pub use ports::free_port;

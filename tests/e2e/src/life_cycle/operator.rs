@@ -25,6 +25,8 @@ use super::contents::Contents;
 use super::operation::{Mode, Operation, Step};
 use continuous_backup::ContinuousBackup;
 
+const STRICT: &str = "--strict-reconfig-check";
+
 /// A cluster, what it must contain, and its latest backup.
 pub(super) struct Operator {
     /// With the flags that etcd and earlier releases take too.
@@ -61,7 +63,7 @@ impl Operator {
         // Without the check, members can change without waiting for seconds after each start.
         let program = program
             .clone()
-            .default_flag("--strict-reconfig-check=false")
+            .flag(format!("{STRICT}={}", program.has_flag(STRICT)))
             // A variable, because earlier releases refuse the flag.
             .variable("ETCD_INDEX_CHECKPOINT_BYTES", "1000")
             .variable("ETCD_AUTO_DEFRAG_DELAY", "200ms")

@@ -2,7 +2,6 @@
 
 use anyhow::{Context, Result};
 use ferrod_proto::etcdserverpb::{MemberAddRequest, MemberRemoveRequest};
-use tonic::Status;
 
 use super::{Cluster, Slot};
 use crate::clock::poll;
@@ -69,9 +68,12 @@ impl Cluster {
 }
 
 /// Repeats a change of members while the cluster is not healthy enough for it.
-async fn until_healthy<T>(mut change: impl AsyncFnMut() -> Result<T, Status>) -> Result<T> {
+pub async fn until_healthy<T, E>(mut change: impl AsyncFnMut() -> Result<T, E>) -> Result<T>
+where
+    E: std::error::Error + Send + Sync + 'static,
+{
     let changed = poll(PATIENCE, async || match change().await {
-        Err(status) if UNHEALTHY.contains(&status.message()) => None,
+        Err(error) if UNHEALTHY.iter().any(|it| error.to_string().contains(it)) => None,
         outcome => Some(outcome),
     });
     Ok(changed.await.context("the cluster stays unhealthy")??)

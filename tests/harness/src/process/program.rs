@@ -78,11 +78,9 @@ impl Program {
         self
     }
 
-    /// Adds a flag that any other one of the same name overrides.
-    #[must_use]
-    pub fn default_flag(mut self, flag: &str) -> Self {
-        self.flags.insert(0, flag.to_owned());
-        self
+    /// Whether it has this very flag.
+    pub fn has_flag(&self, flag: &str) -> bool {
+        self.flags.iter().any(|given| given == flag)
     }
 
     /// Sets a variable of the process's environment.

@@ -5,12 +5,20 @@ use std::process::ExitStatus;
 use anyhow::{Context, Result, ensure};
 use ferrod_client::{Error, KeyRange};
 use ferrod_harness::clock::poll;
-use ferrod_harness::{PATIENCE, Program, Setup};
+use ferrod_harness::{PATIENCE, Program, Setup, until_healthy};
 use ferrod_proto::ApiError;
 
-use super::{Operator, learner};
+use super::{Operator, STRICT, learner};
 
 impl Operator {
+    /// Only the strict check may refuse a change until the members have been connected for a while.
+    async fn reconfigure<T>(&self, change: impl AsyncFn() -> Result<T, Error>) -> Result<T> {
+        match self.program.has_flag(STRICT) {
+            true => until_healthy(change).await,
+            false => Ok(change().await?),
+        }
+    }
+
     pub(super) async fn add(&mut self, through: usize, is_learner: bool) -> Result<()> {
         self.add_with(through, is_learner, None).await
     }
@@ -24,8 +32,9 @@ impl Operator {
         let client = self.client(through).await?;
         let new = self.cluster.prepare_joining()?;
         let urls = vec![self.cluster.setup(new).advertised_url()];
-        let added =
-            once_healthy(async || client.member_add(urls.clone(), is_learner).await).await?;
+        let added = self
+            .reconfigure(async || client.member_add(urls.clone(), is_learner).await)
+            .await?;
         let id = added.member.context("the new member")?.id;
         if is_learner {
             let early = client
@@ -101,7 +110,8 @@ impl Operator {
     pub(super) async fn remove(&mut self, member: usize, through: usize) -> Result<ExitStatus> {
         let id = self.id(member).await?;
         let client = self.client(through).await?;
-        once_healthy(async || client.member_remove(id).await).await?;
+        self.reconfigure(async || client.member_remove(id).await)
+            .await?;
         let status = self.cluster.wait_end(member).await?;
         self.cluster.forget(member);
         Ok(status)
@@ -164,15 +174,6 @@ impl Operator {
         }
         Ok(())
     }
-}
-
-/// The strict check refuses changes until the members have been connected for some seconds.
-async fn once_healthy<T>(change: impl AsyncFn() -> Result<T, Error>) -> Result<T> {
-    let changed = poll(PATIENCE, async || match change().await {
-        Err(Error::Api(ApiError::UnhealthyCluster)) => None,
-        outcome => Some(outcome),
-    });
-    Ok(changed.await.context("the cluster stays unhealthy")??)
 }
 
 /// A member that was removed is not accepted again: it ends by itself.

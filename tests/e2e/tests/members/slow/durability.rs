@@ -122,7 +122,7 @@ fn members_that_join_or_recover_after_a_restore_have_the_backup() {
 #[test]
 fn a_cluster_grows_and_shrinks_under_load() {
     let steps = "force-new-cluster:0,kill:0,add-learner:0,add-voter:1,add-learner:2,add-voter:3,remove:128,remove:1,remove:129,remove:0,kill-all:0";
-    let program = Program::new(*FERROD).flag("--strict-reconfig-check=true");
+    let program = Program::new(*FERROD).flag("--strict-reconfig-check");
     life_cycle::replay(&program, steps).unwrap();
 }
 
