@@ -115,8 +115,9 @@ async fn a_leader_dies_during_a_rollout(folder: &Path) -> Result<()> {
     begun.await.context("no pod is replaced")?;
     let leader = members.kill_leader(&control_plane).await?;
     let old = images(&kubectl.get(PODS)?, "web:1");
-    wait_for_pods(&control_plane)?;
     counter.progress(5).await?;
+    control_plane.resync_nodes().await?;
+    wait_for_pods(&control_plane)?;
 
     let written = counter.finish()?;
     let of_pods = pods.check(&kubectl, &[]).await?;

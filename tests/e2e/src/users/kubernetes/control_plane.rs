@@ -99,6 +99,14 @@ impl ControlPlane {
         Ok(())
     }
 
+    /// Lets the nodes compare their pods again. A kubelet does that by itself, but kwok never repeats
+    /// an update that was on its way to a killed member.
+    pub(super) async fn resync_nodes(&mut self) -> Result<()> {
+        self.check_running()?;
+        self.nodes = None;
+        self.start().await
+    }
+
     /// Starts a static pod unless it runs, and waits until it is ready.
     pub(crate) async fn start_pod(&mut self, name: &str) -> Result<()> {
         if self.pods.get_mut(name).is_some_and(Daemon::is_running) {
