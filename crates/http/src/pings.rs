@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::Buf;
 use hyper::body::{Body, Frame, SizeHint};
 use tokio::time::Instant;
 
@@ -17,34 +16,14 @@ use tokio::time::Instant;
 const IDLE_INTERVAL_MIN: Duration = Duration::from_secs(2 * 60 * 60);
 /// Number of early pings that are tolerated.
 const EARLY_MAX: u32 = 2;
+/// The length of the frame that answers a ping.
+const ANSWER_BYTES: isize = 17;
 
 /// The activity of a connection that decides how many pings are allowed.
 #[derive(Debug, Default)]
 pub struct Activity {
     /// Calls whose response is not complete yet.
     open_calls: AtomicUsize,
-    /// Pings that are always allowed, because clients measure their connection with a ping when
-    /// they receive a frame of a response.
-    expected: AtomicUsize,
-}
-
-/// Bytes of the largest frames that all clients accept.
-const FRAME_BYTES: usize = 16 << 10;
-
-impl Activity {
-    /// Notes that bytes of a response are sent. They may be many frames.
-    fn sending(&self, bytes: usize) {
-        let frames = 1 + bytes / FRAME_BYTES;
-        self.expected.fetch_max(frames, Ordering::Relaxed);
-    }
-
-    fn is_expected(&self) -> bool {
-        let less = |expected: usize| expected.checked_sub(1);
-        let taken = self
-            .expected
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
-        taken.is_ok()
-    }
 }
 
 /// Limits the pings of one client.
@@ -54,6 +33,8 @@ pub struct PingLimit {
     interval_min: Duration,
     last: Option<Instant>,
     early: u32,
+    /// What was written since the last ping, less the answers to pings.
+    sent_bytes: isize,
 }
 
 impl PingLimit {
@@ -65,13 +46,22 @@ impl PingLimit {
             interval_min,
             last: None,
             early: 0,
+            sent_bytes: 0,
         }
+    }
+
+    /// Notes a write to the socket.
+    pub(crate) fn note_sent(&mut self, bytes: usize) {
+        self.sent_bytes = self.sent_bytes.saturating_add_unsigned(bytes);
     }
 
     /// Notes a ping. Returns whether the connection must end.
     pub(crate) fn receive(&mut self, now: Instant) -> bool {
         let last = self.last.replace(now);
-        if self.activity.is_expected() {
+        // Clients measure their connection with a ping whenever data arrive.
+        let follows_data = self.sent_bytes > 0;
+        self.sent_bytes = self.sent_bytes.min(0) - ANSWER_BYTES;
+        if follows_data {
             self.early = 0;
             return false;
         }
@@ -99,8 +89,7 @@ impl OpenCall {
 
     /// Sends the response.
     pub fn respond<B>(self, body: B) -> CountedBody<B> {
-        self.0.sending(0);
-        CountedBody { body, call: self }
+        CountedBody { body, _call: self }
     }
 }
 
@@ -114,7 +103,7 @@ impl Drop for OpenCall {
 #[derive(Debug)]
 pub struct CountedBody<B> {
     body: B,
-    call: OpenCall,
+    _call: OpenCall,
 }
 
 impl<B: Body + Unpin> Body for CountedBody<B> {
@@ -125,14 +114,7 @@ impl<B: Body + Unpin> Body for CountedBody<B> {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Self::Data>, Self::Error>>> {
-        let polled = Pin::new(&mut self.body).poll_frame(cx);
-        if let Poll::Ready(frame) = &polled {
-            let data = frame
-                .as_ref()
-                .and_then(|frame| frame.as_ref().ok()?.data_ref());
-            self.call.0.sending(data.map_or(0, Buf::remaining));
-        }
-        polled
+        Pin::new(&mut self.body).poll_frame(cx)
     }
 
     fn is_end_stream(&self) -> bool {
@@ -150,19 +132,21 @@ mod tests {
 
     const MIN: Duration = Duration::from_secs(5);
 
-    /// Sends pings at this interval until the connection ends, at most 20. Before each, `before` is
-    /// called.
+    /// Sends pings at this interval until the connection ends, at most 20. `sent` tells the bytes of
+    /// responses before each.
     fn pings_until_end(
         interval: Duration,
         activity: &Arc<Activity>,
-        before: impl Fn(usize),
+        sent: impl Fn(usize) -> usize,
     ) -> usize {
         let mut now = Instant::now();
         let mut pings = PingLimit::new(MIN, activity.clone());
         let ends = |number: &usize| {
-            before(*number);
+            pings.note_sent(sent(*number));
             now += interval;
-            pings.receive(now)
+            let ends = pings.receive(now);
+            pings.note_sent(ANSWER_BYTES.unsigned_abs());
+            ends
         };
         (1..=20).find(ends).unwrap_or(20)
     }
@@ -171,7 +155,7 @@ mod tests {
     fn the_third_early_ping_ends_the_connection() {
         let activity = Arc::default();
         let _call = OpenCall::begin(&activity);
-        let nothing = |_| {};
+        let nothing = |_| 0;
         assert_eq!(pings_until_end(MIN / 2, &activity, nothing), 4);
         assert_eq!(pings_until_end(MIN, &activity, nothing), 20);
     }
@@ -179,7 +163,7 @@ mod tests {
     #[test]
     fn without_calls_there_are_hardly_any_pings() {
         let activity = Arc::default();
-        let nothing = |_| {};
+        let nothing = |_| 0;
         assert_eq!(pings_until_end(MIN, &activity, nothing), 4);
         assert_eq!(pings_until_end(IDLE_INTERVAL_MIN, &activity, nothing), 20);
     }
@@ -187,24 +171,8 @@ mod tests {
     #[test]
     fn pings_after_a_response_are_allowed() {
         let activity = Arc::default();
-        let respond = |_| drop(OpenCall::begin(&activity).respond(()));
-        assert_eq!(pings_until_end(MIN / 5, &activity, respond), 20);
-        let only_at_first = |number| {
-            if number < 9 {
-                respond(number);
-            }
-        };
+        assert_eq!(pings_until_end(MIN / 5, &activity, |_| 10), 20);
+        let only_at_first = |number| if number < 9 { 1 << 20 } else { 0 };
         assert_eq!(pings_until_end(MIN / 5, &activity, only_at_first), 11);
-    }
-
-    #[tokio::test]
-    async fn each_frame_of_a_response_may_cause_a_ping() {
-        let activity = Arc::default();
-        let body = hyper::body::Bytes::from(vec![0; 10 * FRAME_BYTES]);
-        let body = http_body_util::Full::new(body);
-        let response = OpenCall::begin(&activity).respond(body);
-        http_body_util::BodyExt::collect(response).await.unwrap();
-        let nothing = |_| {};
-        assert_eq!(pings_until_end(MIN / 5, &activity, nothing), 11 + 3);
     }
 }

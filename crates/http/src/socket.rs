@@ -413,6 +413,10 @@ impl hyper::rt::Write for Socket {
         let mut held = self.buffer.shared.lock();
         let written = held.poll_buffer(cx, slices);
         held.is_whole = matches!(written, Poll::Ready(Ok(taken)) if taken == len);
+        drop(held);
+        if let (Some(limit), Poll::Ready(Ok(taken))) = (&mut self.ping_limit, &written) {
+            limit.note_sent(*taken);
+        }
         written
     }
 
