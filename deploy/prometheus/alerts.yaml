@@ -109,7 +109,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A queued {{ $labels.kind }} waits {{ $value | humanize }} seconds at {{ $labels.instance }}
-          description: Requests are refused at half of their timeout. "ferroctl top" shows who waits. See docs/limits.md.
+          description: Requests may time out. "ferroctl top" shows who waits. See docs/limits.md.
       - alert: FerrodFailedProposals
         expr: rate(etcd_server_proposals_failed_total[15m]) * 900 > 5
         for: 15m
@@ -147,7 +147,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The disk of {{ $labels.instance }} is full
-          description: The member refuses writes. It continues by itself once there is space.
+          description: Writes need a majority with room. The member continues by itself once there is space.
       - alert: FerrodRecovering
         expr: last_over_time(ferrod_server_recovering[2m]) == 1
         for: 10m

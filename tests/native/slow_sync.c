@@ -1,5 +1,5 @@
 /* slow_sync MILLIS PROGRAM ARGS..: runs PROGRAM, whose every fsync, fdatasync, msync and sync_file_range begins MILLIS
- * late, as on a disk that is about to fail.
+ * late, as on a disk that is about to fail. None begins while the file exists that SYNC_PAUSE names.
  */
 #include "supervisor.h"
 
@@ -21,7 +21,10 @@ static int64_t now_ms(void) {
 static void supervise(int listener, int64_t delay_ms) {
     static struct held held[HELD_MAX];
     size_t first = 0, count = 0;
+    const char *pause = getenv("SYNC_PAUSE");
     for (;;) {
+        while (pause != NULL && access(pause, F_OK) == 0)
+            poll(NULL, 0, 10);
         int64_t wait = -1;
         if (count > 0) {
             wait = held[first].due_ms - now_ms();

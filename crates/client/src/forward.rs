@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ferrod_proto::internal::UNSENT;
 use http::uri::{PathAndQuery, Uri};
 use http::{Request, Response};
 use tokio::time::timeout;
@@ -12,10 +13,6 @@ use tower_service::Service;
 
 use crate::Client;
 use crate::error::{causes, status_causes};
-
-/// The official client repeats a write only after this text, because the write was certainly not
-/// sent.
-const UNSENT: &str = "there is no connection available";
 
 impl Client {
     /// Passes a call on to the next endpoint as it is: with the metadata of its caller and without

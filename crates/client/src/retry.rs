@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ferrod_proto::ApiError;
+use ferrod_proto::internal::UNSENT;
 use tonic::{Code, Status};
 
 use crate::error::code_of;
@@ -55,7 +56,7 @@ impl RetryDecision {
     }
 }
 
-/// Whether the attempt failed before there was a connection.
+/// Whether the attempt failed before there was a connection, or the member has sent it on.
 fn was_unsent(status: &Status) -> bool {
     let mut source = std::error::Error::source(status);
     while let Some(error) = source {
@@ -64,7 +65,7 @@ fn was_unsent(status: &Status) -> bool {
         }
         source = error.source();
     }
-    false
+    status.code() == Code::Unavailable && status.message() == UNSENT
 }
 
 /// Pauses after each round over all endpoints. Without any connection the pauses become longer.

@@ -94,7 +94,9 @@ pub async fn campaign<A: Api>(
 ) -> Result<CampaignResponse, Error<A::Error>> {
     let lease = lease(api, request.lease).await?;
     let mut place = QueuePlace::new(&request.name, lease);
-    let joined = place.campaign(api, request.value).await?;
+    let mut joined = place.campaign(api, request.value).await?;
+    // Only its presence matters now. It would keep the whole response in memory while the candidate waits.
+    joined.value_before = joined.value_before.map(|_| Default::default());
     // Source: etcd, whose response has the header of the beginning.
     let header = Some(joined.header);
     let elected = reach_head(api, &place, joined, canceled).await?;

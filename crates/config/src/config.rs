@@ -46,6 +46,9 @@ pub struct Config {
     pub limits: ClientLimits,
     /// Limit of the writes that this member has proposed and not applied yet; `None` means no limit.
     pub inflight_write_bytes_max: Option<u64>,
+    /// Whether that limit is the default, which adapts to the distance between the members.
+    #[doc(hidden)]
+    pub write_window_grows: bool,
     /// Compaction of the history.
     pub compaction: CompactionConfig,
     /// Backups that the server writes by itself.

@@ -69,6 +69,7 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
     let v2 = settings.options.enable_v2 && may_serve("enable-v2");
     let kv = settings.options.enable_kv && may_serve("enable-kv");
     let is_cors_given = settings.is_given("cors");
+    let write_window_grows = !settings.is_given("max-inflight-write-bytes");
     let options = settings.options;
     let raft = raft(&options, from_file);
     let limits = limits(&options);
@@ -164,6 +165,7 @@ pub(crate) fn config(settings: FlagSettings, parts: ParsedParts) -> Config {
             .filter(|level| *level > 0),
         cluster_version_max: Some(options.max_cluster_version.clone())
             .filter(|version| !version.is_empty()),
+        write_window_grows,
         inflight_write_bytes_max: Some(options.max_inflight_write_bytes).filter(|bytes| *bytes > 0),
         index_checkpoint_bytes: Some(options.index_checkpoint_bytes).filter(|bytes| *bytes > 0),
         backend_compression: options.backend_compression,

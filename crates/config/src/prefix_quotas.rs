@@ -22,6 +22,17 @@ pub struct PrefixRule {
 }
 
 impl PrefixQuotas {
+    /// The rules of all occurrences of the flag. For each prefix, the last one counts.
+    pub(crate) fn of_flags(texts: &[String]) -> Result<PrefixQuotas, StartError> {
+        let mut rules = Vec::new();
+        for text in texts.iter().rev() {
+            rules.extend(text.parse::<PrefixQuotas>()?.rules);
+        }
+        rules.sort_by(|one, other| one.pattern.cmp(&other.pattern));
+        rules.dedup_by(|one, other| one.pattern == other.pattern);
+        Ok(PrefixQuotas { rules })
+    }
+
     /// The rules that set a limit.
     pub fn rules(&self) -> impl Iterator<Item = &PrefixRule> {
         self.rules.iter().filter(|rule| rule.bytes > 0)
@@ -54,22 +65,47 @@ impl FromStr for PrefixQuotas {
 
     fn from_str(text: &str) -> Result<PrefixQuotas, StartError> {
         let mut rules: Vec<PrefixRule> = Vec::new();
-        for text in text
-            .split(',')
-            .map(str::trim)
-            .filter(|rule| !rule.is_empty())
-        {
+        let lines = text
+            .lines()
+            .filter(|line| !line.trim_start().starts_with("# "));
+        for text in lines.flat_map(|line| line.split(',')).flat_map(rules_in) {
             let invalid = |why| {
                 StartError::Flags(format!("--quota-prefix-bytes has the rule {text:?}, {why}"))
             };
             let rule = PrefixRule::parse(text).map_err(invalid)?;
             match rules.binary_search_by(|other| other.pattern.cmp(&rule.pattern)) {
+                Ok(place) if rules[place] == rule => {}
                 Ok(_) => return Err(invalid("whose prefix already has one")),
                 Err(place) => rules.insert(place, rule),
             }
         }
         Ok(PrefixQuotas { rules })
     }
+}
+
+/// Splits at the blanks and semicolons that follow a limit. Other ones belong to a prefix or a size.
+fn rules_in(mut text: &str) -> impl Iterator<Item = &str> {
+    let separates = |c: char| c.is_whitespace() || matches!(c, ';' | '|' | '，' | '；');
+    std::iter::from_fn(move || {
+        // A list in a YAML block keeps its dashes.
+        text = text.trim_matches(separates).trim_start_matches("- ");
+        let ends = text
+            .match_indices(separates)
+            .map(|(end, _)| end)
+            .chain([text.len()]);
+        let is_rule = |end: &usize| PrefixRule::parse(&text[..*end]).is_ok();
+        let first = ends.clone().find(is_rule).unwrap_or(text.len());
+        // A unit may follow after a blank.
+        let same_rule = ends.filter(|end| *end > first && !text[first..*end].contains('='));
+        let rule;
+        (rule, text) = text.split_at(same_rule.rev().find(is_rule).unwrap_or(first));
+        (!rule.is_empty()).then_some(rule)
+    })
+}
+
+/// Removes the quotes that no shell has removed, as in a file of variables.
+fn unquoted(text: &str) -> &str {
+    text.trim_matches(|c: char| c.is_whitespace() || "\"'`“”‘’\u{feff}".contains(c))
 }
 
 /// As for the flag. Equal rules have the same text.
@@ -84,12 +120,13 @@ impl PrefixRule {
     fn parse(text: &str) -> Result<PrefixRule, &'static str> {
         let parts = text
             .rsplit_once('=')
+            .map(|(pattern, bytes)| (unquoted(pattern), unquoted(bytes)))
             .filter(|(pattern, _)| !pattern.is_empty());
         let (pattern, bytes) = parts.ok_or("which is not PREFIX=BYTES")?;
         let rule = PrefixRule {
-            pattern: pattern.trim_end().to_owned(),
+            pattern: pattern.to_owned(),
             bytes: Unit::Bytes
-                .to_plain(bytes.trim_start())
+                .to_plain(bytes)
                 .parse()
                 .map_err(|_| "whose limit is neither a number of bytes nor a size such as 500MB")?,
         };
@@ -156,6 +193,28 @@ mod tests {
             assert_eq!(limits.collect::<Vec<_>>().join(", "), expected, "{key}");
         }
         assert_eq!(quotas.to_string().parse(), Ok(quotas));
+    }
+
+    #[test]
+    fn rules_may_be_typed_in_many_ways() {
+        for flags in [
+            &["/a b/=5000\r\n/c/*/=7\n"][..],
+            &["/a b/=5kB /c/*/=7"],
+            &["/a b/ = 5 kB\t/c/*/ = 7"],
+            &["/a b/=5000; /c/*/=7;"],
+            &["\"/a b/=5000,/c/*/=7\""],
+            &["'/a b/'=5000 '/c/*/=7'"],
+            &["# /d/=1, /e/=2\n- /a b/=5000\n- /c/*/=7"],
+            &["/a b/=1,/c/*/=7", "/a b/=5000"],
+        ] {
+            let quotas =
+                PrefixQuotas::of_flags(&Vec::from_iter(flags.iter().map(ToString::to_string)));
+            assert_eq!(
+                quotas.unwrap().to_string(),
+                "/a b/=5000,/c/*/=7",
+                "{flags:?}"
+            );
+        }
     }
 
     #[test]

@@ -423,7 +423,7 @@ impl Reader<'_> {
         let continuous_backup = backups::parse_continuous(&settings).map_err(named)?;
         let audit_log = audit_log::parse(&settings.options, &self.logging).map_err(named)?;
         let tracing = distributed_tracing::parse(&settings.options)?;
-        let prefix_quotas = settings.options.quota_prefix_bytes.join(",").parse();
+        let prefix_quotas = crate::PrefixQuotas::of_flags(&settings.options.quota_prefix_bytes);
         let parts = make::ParsedParts {
             audit_log,
             auto_compaction,

@@ -23,6 +23,8 @@ pub struct Report {
     pub trouble: Option<String>,
     /// `None` if it does not tell.
     pub is_disk_full: Option<bool>,
+    /// What a full disk has left for deletes.
+    pub spare_bytes: Option<u64>,
     pub term: u64,
     pub committed: u64,
     pub applied: u64,

@@ -114,6 +114,10 @@ impl WatchedDirectories {
 }
 
 impl Disk for WatchedDirectories {
+    fn available_bytes(&self, dir: &Path) -> Option<u64> {
+        RealDisk.available_bytes(dir)
+    }
+
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         self.wal.check()?;
         let file = RealDisk.open(path, mode)?;

@@ -1,5 +1,6 @@
 //! State that all threads of a member share.
 
+mod availability;
 mod flush;
 mod hazards;
 mod lease_ids;

@@ -8,6 +8,7 @@
 pub mod corruption_check;
 pub mod database;
 
+mod availability;
 mod engine;
 mod engine_state;
 mod quotas;
@@ -24,5 +25,8 @@ pub use revision_times::RevisionTimes;
 /// What only connects the crates of ferrod. Any release may change it.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::quotas::{MemoryLimits, MemoryQuota, PrefixFill, Quota, QuotaNeed, Quotas};
+    pub use crate::availability::{Admission, Availability, Need};
+    pub use crate::quotas::{
+        MemoryLimits, MemoryQuota, PeerDisks, PrefixFill, Quota, QuotaNeed, Quotas,
+    };
 }

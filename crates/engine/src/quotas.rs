@@ -4,6 +4,7 @@
 //! This module decides from a view. `engine/quota/admission.rs` applies the decisions.
 
 mod demand;
+mod disks;
 mod memory;
 #[cfg(test)]
 mod tests;
@@ -18,14 +19,17 @@ use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_proto::etcdserverpb::{PutRequest, TxnRequest, request_op};
 use ferrod_store::quota::put_cost;
 
-use demand::Demands;
+use demand::{Change, Demands};
 pub use demand::{Quota, QuotaNeed};
+pub use disks::PeerDisks;
 pub use memory::{MemoryLimits, MemoryQuota};
 
 /// A survey looks at so many children of a prefix.
 const CHILDREN_MAX: usize = 10_000;
 /// Limit of the value that marks a directory of `/v2`.
 const MARKER_BYTES_MAX: usize = 64;
+/// A mark makes its row longer by at most this, and a rewrite by a further eighth.
+const MARK_BYTES: u64 = 128;
 
 /// The limits of one member.
 #[derive(Debug, Default)]
@@ -68,14 +72,21 @@ impl Quotas {
             Request::LeaseGrant(_) => self.memory.add_grant(&mut demands),
             _ => {}
         }
-        demands.first_exceeded(|quota, limit| {
+        demands.first_exceeded(|quota, limit, change| {
             let used = self.used_bytes(view, quota);
-            if let Quota::Prefix(prefix) = quota
-                && used > limit / 4 * 3
-            {
-                self.note_fill(prefix, used);
+            match quota {
+                Quota::Prefix(prefix) if used > limit / 4 * 3 => {
+                    self.note_fill(prefix, used);
+                    // Kubernetes rewrites a pod before it deletes it, so live keys must not prevent that.
+                    let live = || view.usage_below(prefix).live_bytes;
+                    match change {
+                        Change::Mark => used - live(),
+                        Change::Rewrite => used - live().min(limit),
+                        Change::Update | Change::Create => used,
+                    }
+                }
+                _ => used,
             }
-            used
         })
     }
 
@@ -121,7 +132,13 @@ impl Quotas {
             return;
         }
         let present = view.usage(KeyRange::Single(&put.key));
-        let creates = present.keys == 0;
+        let marked_max = present.live_bytes + MARK_BYTES;
+        let change = match (put.key.len() + put.value.len()) as u64 {
+            _ if present.keys == 0 => Change::Create,
+            bytes if bytes <= marked_max => Change::Mark,
+            bytes if bytes <= marked_max + present.live_bytes / 8 => Change::Rewrite,
+            _ => Change::Update,
+        };
         let kept_bytes = if put.ignore_value {
             present.live_bytes
         } else {
@@ -129,10 +146,10 @@ impl Quotas {
         };
         for (prefix, rule) in limits {
             let quota = Quota::Prefix(Bytes::copy_from_slice(prefix));
-            demands.add(quota, rule.bytes(), put_cost(put) + kept_bytes, creates);
+            demands.add(quota, rule.bytes(), put_cost(put) + kept_bytes, change);
         }
         if is_near {
-            self.memory.add_put(view, &put.key, creates, demands);
+            self.memory.add_put(view, &put.key, change, demands);
         }
     }
 

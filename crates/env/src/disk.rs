@@ -60,6 +60,12 @@ pub trait Disk: Send + Sync {
     /// # Errors
     /// `NotFound`, and all other errors of the system.
     fn unlink(&self, path: &Path) -> io::Result<()>;
+
+    /// The free space of the file system of a directory, if that is known.
+    #[doc(hidden)]
+    fn available_bytes(&self, _dir: &Path) -> Option<u64> {
+        None
+    }
 }
 
 /// An open file. Positions are explicit, so one handle serves many threads.

@@ -16,6 +16,10 @@ const ZEROS_BYTES: usize = 128 << 10;
 pub struct RealDisk;
 
 impl Disk for RealDisk {
+    fn available_bytes(&self, dir: &Path) -> Option<u64> {
+        fs4::available_space(dir).ok()
+    }
+
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         let file = OpenOptions::new()
             .read(true)

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use ferrod_config::Config;
 use ferrod_queue::Queues;
+use ferrod_replica::internal::autopilot::Listing;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -23,12 +25,12 @@ pub struct CallServices {
     pub(crate) password_work: PasswordWork,
     /// Limits the backups that are sent at the same time.
     pub(crate) backup_permits: Arc<Semaphore>,
-    /// Lets only backups through while the member is not ready.
+    /// Checks backups while the member is not ready.
     pub held_calls: HeldCalls,
     pub(crate) audit_log: Option<Arc<AuditLog>>,
     pub(crate) tracer: Option<Arc<Tracer>>,
     /// What health checks are told.
-    pub(crate) serving: ServingState,
+    pub serving: ServingState,
     /// The table of each runtime.
     pub(crate) callers: Mutex<Vec<Arc<Callers>>>,
     /// The fair queues, which share a limit of memory.
@@ -43,8 +45,8 @@ pub struct CallServices {
     pub revision_times: RevisionTimes,
     /// Requests for a full backup in the bucket.
     pub full_requests: FullRequests,
-    /// The peer URLs in the members file, if there is one.
-    pub listed_urls: Mutex<Option<Vec<String>>>,
+    /// The members file, if there is one.
+    pub listing: Mutex<Option<Listing>>,
 }
 
 impl CallServices {
@@ -55,9 +57,13 @@ impl CallServices {
         audit_log: Option<AuditLog>,
         tracer: Option<Tracer>,
         serving: ServingState,
-        inflight_write_bytes_max: Option<u64>,
+        config: &Config,
     ) -> CallServices {
-        let queues = turns::queues(ferrod_env::process::memory_limit());
+        let queued_bytes_max = turns::queued_bytes_max(ferrod_env::process::memory_limit());
+        let queues = Queues::new(queued_bytes_max);
+        let window_bytes = config.inflight_write_bytes_max.unwrap_or(u64::MAX);
+        // The leader holds the windows of all members.
+        let grown_bytes_max = config.write_window_grows.then_some(queued_bytes_max / 8);
         CallServices {
             password_work,
             backup_permits: Arc::new(Semaphore::new(ferrod_backup::SENT_MAX)),
@@ -66,14 +72,14 @@ impl CallServices {
             tracer: tracer.map(Arc::new),
             serving,
             callers: Mutex::default(),
-            write_window: WriteWindow::new(&queues, inflight_write_bytes_max),
+            write_window: WriteWindow::new(&queues, window_bytes, grown_bytes_max),
             queues,
             refusals: Refusals::default(),
             usage_permit: Arc::new(Semaphore::new(1)),
             defragmentation_permit: Arc::new(Semaphore::new(1)),
             revision_times: RevisionTimes::default(),
             full_requests: FullRequests::default(),
-            listed_urls: Mutex::default(),
+            listing: Mutex::default(),
         }
     }
 

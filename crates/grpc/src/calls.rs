@@ -1,6 +1,7 @@
 //! The gRPC services. They use hyper directly, with the message types of `ferrod-proto`.
 
 mod account;
+mod admission;
 mod auth;
 mod authorize;
 mod backup;

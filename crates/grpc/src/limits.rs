@@ -9,5 +9,6 @@ pub(crate) mod reads;
 pub(crate) mod turns;
 pub(crate) mod unfinished;
 pub(crate) mod unsent;
+pub(crate) mod window_size;
 pub(crate) mod write_cost;
 pub(crate) mod write_window;

@@ -1,13 +1,14 @@
 //! Whether health checks report the member as serving.
 
+use ferrod_engine::internal::Availability;
 use ferrod_proto::health::health_check_response::ServingStatus;
 use tokio::sync::watch;
 
-/// What health checks are told: the member is always serving, except during a defragmentation with
-/// the feature gate `StopGRPCServiceOnDefrag`.
+/// What health checks are told: a member that is available serves, except during a defragmentation
+/// with the feature gate `StopGRPCServiceOnDefrag`.
 pub struct ServingState {
     /// The number of running defragmentations.
-    pub(crate) defragmentations: watch::Sender<usize>,
+    defragmentations: watch::Sender<usize>,
     stops: bool,
 }
 
@@ -32,21 +33,27 @@ impl ServingState {
         })
     }
 
-    pub(crate) fn status(&self) -> ServingStatus {
-        status(*self.defragmentations.borrow())
+    /// Wakes the calls and streams that depend on the availability.
+    pub fn note_change(&self) {
+        self.defragmentations.send_modify(|_| ());
+    }
+
+    /// Changes whenever the status may have.
+    pub(crate) fn changes(&self) -> watch::Receiver<usize> {
+        self.defragmentations.subscribe()
+    }
+
+    pub(crate) fn status(&self, availability: Availability) -> ServingStatus {
+        match (availability, *self.defragmentations.borrow()) {
+            (Availability::Serving, 0) => ServingStatus::Serving,
+            _ => ServingStatus::NotServing,
+        }
     }
 }
 
 impl Drop for StoppedService {
     fn drop(&mut self) {
         self.0.send_modify(|running| *running -= 1);
-    }
-}
-
-pub(crate) fn status(defragmentations: usize) -> ServingStatus {
-    match defragmentations {
-        0 => ServingStatus::Serving,
-        _ => ServingStatus::NotServing,
     }
 }
 
@@ -59,12 +66,21 @@ mod tests {
         let always_serving = ServingState::new(false);
         let running = always_serving.stop_for_defragmentation();
         assert!(running.is_none());
-        assert_eq!(always_serving.status(), ServingStatus::Serving);
+        assert_eq!(
+            always_serving.status(Availability::Serving),
+            ServingStatus::Serving
+        );
 
         let serving = ServingState::new(true);
         let running = [(), ()].map(|()| serving.stop_for_defragmentation());
-        assert_eq!(serving.status(), ServingStatus::NotServing);
+        assert_eq!(
+            serving.status(Availability::Serving),
+            ServingStatus::NotServing
+        );
         drop(running);
-        assert_eq!(serving.status(), ServingStatus::Serving);
+        assert_eq!(
+            serving.status(Availability::Serving),
+            ServingStatus::Serving
+        );
     }
 }

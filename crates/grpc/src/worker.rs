@@ -22,7 +22,8 @@ const UPKEEP_INTERVAL: Duration = Duration::from_millis(500);
 
 /// State of one runtime. Only its thread uses it, so its locks never block.
 pub struct Worker {
-    pub(crate) engine: Arc<Engine>,
+    /// Shared by all runtimes.
+    pub engine: Arc<Engine>,
     /// Shared by all runtimes.
     pub(crate) services: Arc<CallServices>,
     pub(crate) completions: Arc<CompletionQueue>,

@@ -44,12 +44,16 @@ impl Check {
             }
             Check::SerializableRead => probe.read(Consistency::Serializable).await,
             Check::LinearizableRead => {
-                probe.read(Consistency::Linearizable).await?;
-                // Clients could not read yet.
-                refuse(
-                    probe.has_outage(Outage::Starting),
-                    Outage::Starting.reason(),
-                )
+                // A starting member first gives etcd's error, if there is one.
+                if probe
+                    .absence()
+                    .is_none_or(|outage| outage == Outage::Starting)
+                {
+                    probe.read(Consistency::Linearizable).await?;
+                }
+                probe
+                    .absence()
+                    .map_or(Ok(()), |outage| Err(outage.reason().to_owned()))
             }
             Check::NonLearner => refuse(probe.is_learner(), "not supported for learner"),
         }

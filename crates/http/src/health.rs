@@ -40,9 +40,11 @@ async fn check<P: Probe>(probe: &P, is_for_clients: bool, query: &Query<'_>) -> 
         (alarms.contains(&kind) && counts(kind)).then(|| format!("ALARM {}", kind.as_str()))
     };
     let problem = |outage: Outage| match outage {
-        Outage::Recovering => Some(format!("RECOVERING: {}", probe.recovery_reason()?)),
         Outage::Corrupt => alarm(AlarmKind::Corrupt),
         Outage::NoSpace => alarm(AlarmKind::NoSpace).or_else(|| alarm(AlarmKind::Unknown)),
+        // Liveness probes ask in this way, and a restart would mend none of the rest.
+        _ if consistency == Consistency::Serializable => None,
+        Outage::Recovering => Some(format!("RECOVERING: {}", probe.recovery_reason()?)),
         // `exclude=NOSPACE` also excludes a full disk.
         Outage::DiskFull | Outage::DiskStalled => {
             let trouble = probe
@@ -50,8 +52,6 @@ async fn check<P: Probe>(probe: &P, is_for_clients: bool, query: &Query<'_>) -> 
                 .filter(|_| counts(AlarmKind::NoSpace))?;
             Some(format!("DISK: {trouble}"))
         }
-        // Liveness probes ask in this way, and a restart would mend none of the rest.
-        _ if consistency == Consistency::Serializable => None,
         // A starting etcd answers only on its addresses for metrics, so elsewhere no program expects its text.
         Outage::NoLeader if is_for_clients && probe.has_outage(Outage::Starting) => (!probe
             .has_leader())

@@ -80,6 +80,13 @@ pub trait Probe: Send + Sync + 'static {
         false
     }
 
+    /// Why this member sends its clients on, if it does.
+    #[doc(hidden)]
+    fn absence(&self) -> Option<Outage> {
+        self.has_outage(Outage::Starting)
+            .then_some(Outage::Starting)
+    }
+
     /// The active alarms of all members.
     fn alarms(&self) -> Vec<AlarmKind>;
 

@@ -70,7 +70,7 @@ impl Outage {
             ],
             Outage::DiskFull => [
                 "disk_full",
-                "the disk is full; free space on it or delete keys and compact",
+                "the disk is full, here or on too many members; free space, or delete keys and compact",
             ],
             Outage::DiskStalled => [
                 "disk_stalled",

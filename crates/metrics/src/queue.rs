@@ -16,7 +16,7 @@ pub struct QueueMetrics {
     pub write_wait_seconds: Histogram,
     /// The same for lists.
     pub list_wait_seconds: Histogram,
-    /// Requests that waited for half of their timeout.
+    /// Requests whose time ran out in a queue.
     pub refused_at_deadline: IntCounter,
     /// Requests for which the queues had no memory.
     pub refused_when_full: IntCounter,

@@ -6,7 +6,6 @@
 //! there is little load.
 
 mod applier;
-mod commit_watch;
 mod entry_latencies;
 mod idle_work;
 mod permits;
@@ -20,7 +19,6 @@ use std::time::Duration;
 
 use self::applier::ApplyJob;
 pub(crate) use self::applier::{Applier, ApplyLoop};
-use self::commit_watch::CommitWatch;
 use self::entry_latencies::EntryLatencies;
 use self::idle_work::IdleWork;
 use self::permits::Permits;
@@ -77,7 +75,6 @@ pub(crate) struct Driver<S, T> {
     campaign_at: Option<Duration>,
     stalls: Stalls,
     monitor: Option<Arc<dyn Monitor>>,
-    commits: CommitWatch,
     latencies: EntryLatencies,
     /// Until when a stopping member waits for another one to lead; `None` while it does not stop.
     successor_deadline: Option<Duration>,
@@ -119,7 +116,6 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
             campaign_at: None,
             stalls: Stalls::new(monitor.clone()),
             monitor,
-            commits: CommitWatch::default(),
             latencies: EntryLatencies::default(),
             successor_deadline: None,
             idle_work: IdleWork::default(),
@@ -242,9 +238,6 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
     /// until the core has handled them.
     fn receive(&mut self, messages: Vec<PeerMessage>, permit: Option<Permit>, now: Duration) {
         for message in &messages {
-            if let PeerBody::HeartbeatResponse { .. } = message.body {
-                self.commits.heard(message.from, now);
-            }
             if let PeerBody::Accepted { index, .. } = message.body
                 && let Some(took) = self.latencies.accepted(message.from, index, now)
             {
@@ -306,8 +299,10 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
             patience * APPLY_PATIENCE
         };
         let applying = applying.checked_sub(apply_patience);
-        self.watch_commits(now);
-        let stalled = applying.is_some() || self.commits.abstains(now);
+        let (committed, last) = (self.core.committed(), self.core.last_index());
+        self.status
+            .set_uncommitted_for(self.stalls.committing(now, committed, last));
+        let stalled = applying.is_some();
         if self.stalls.has_changed(stalled) {
             self.inputs.push(Input::Stalled(stalled));
         }
@@ -321,26 +316,6 @@ impl<S: StateMachine, T: Transport> Driver<S, T> {
             } else {
                 Input::TransferLeader(None)
             });
-        }
-    }
-
-    /// A leader whose entries do not reach the others blocks the cluster too.
-    fn watch_commits(&mut self, now: Duration) {
-        let waited = self
-            .commits
-            .observe(now, self.core.committed(), self.core.last_index());
-        self.status.set_uncommitted_for(waited);
-        if waited.is_zero() {
-            return;
-        }
-        let (leader, members) = (self.core.soft_state().leader, self.core.conf_state());
-        let mut others = self.core.progress().unwrap_or_default();
-        others.retain(|other| other.member != leader && members.voters.contains(&other.member));
-        if self
-            .commits
-            .steps_down(now, &others, self.election_timeout())
-        {
-            self.inputs.push(Input::StepDown);
         }
     }
 

@@ -92,6 +92,13 @@ impl NodeHandle {
         self.status.uncommitted_for()
     }
 
+    /// Whether entries wait because the log has no space for them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_blocked(&self) -> bool {
+        self.status.is_blocked()
+    }
+
     /// Whether the member has stopped, by itself or on request.
     #[must_use]
     pub fn is_stopped(&self) -> bool {

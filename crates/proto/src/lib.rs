@@ -29,6 +29,10 @@ pub use error::{ApiError, Code};
 pub mod internal {
     pub use crate::etcd_raft::{RaftConf, RaftEntry, RaftMetadata, RaftSnapshot};
     pub use crate::fields::{FieldValue, Fields, MalformedField};
+
+    /// With the code `Unavailable`, this text says that a call was certainly not executed. It is the
+    /// only answer after which etcd's client repeats a write.
+    pub const UNSENT: &str = "there is no connection available";
 }
 
 macro_rules! packages {

@@ -7,6 +7,7 @@ pub struct Capacity {
     pub(crate) total: u64,
     pub(crate) per_flow: u64,
     pub(crate) reserve: u64,
+    pub(crate) may_overshoot: bool,
 }
 
 impl Capacity {
@@ -16,6 +17,7 @@ impl Capacity {
             total,
             per_flow: u64::MAX,
             reserve: 0,
+            may_overshoot: false,
         }
     }
 
@@ -23,6 +25,17 @@ impl Capacity {
     #[must_use]
     pub fn per_flow(self, per_flow: u64) -> Capacity {
         Capacity { per_flow, ..self }
+    }
+
+    /// Admits a request of any size while some room is left, so that a large one need not wait for an
+    /// empty queue.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn overshooting(self) -> Capacity {
+        Capacity {
+            may_overshoot: true,
+            ..self
+        }
     }
 
     /// Keeps a part of the room for flows that ask for little, so that they need not wait until a turn

@@ -89,7 +89,7 @@ impl<T> FairQueue<T> {
             && of_flow + size <= capacity.per_flow.min(capacity.reserve / RESERVE_FLOWS)
             && of_caller + size <= capacity.reserve / RESERVE_CALLERS
             && self.reserve_used + size <= capacity.reserve
-            && self.used + self.reserve_used + size <= capacity.total;
+            && (capacity.may_overshoot || self.used + self.reserve_used + size <= capacity.total);
         if !may_use_it {
             return None;
         }
@@ -159,6 +159,14 @@ impl<T> FairQueue<T> {
         }
     }
 
+    pub(crate) fn resize(&mut self, total: u64) {
+        self.capacity.total = total.max(self.capacity.reserve);
+    }
+
+    pub(crate) fn used(&self) -> u64 {
+        self.used
+    }
+
     pub(crate) fn has_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
@@ -177,6 +185,7 @@ impl<T> FairQueue<T> {
     }
 
     fn has_room(&self, size: u64) -> bool {
+        let size = if self.capacity.may_overshoot { 1 } else { size };
         fits(size, self.used, self.capacity.total - self.capacity.reserve)
     }
 

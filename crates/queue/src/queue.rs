@@ -116,6 +116,18 @@ impl Queue {
         }
     }
 
+    /// Changes the room for all turns together.
+    #[doc(hidden)]
+    pub fn resize(&self, total: u64) {
+        self.change(|state| state.resize(total));
+    }
+
+    /// The room of all turns, without those in the reserve.
+    #[doc(hidden)]
+    pub fn used(&self) -> u64 {
+        self.0.state.lock().used()
+    }
+
     /// Whether a request waits.
     pub fn has_waiting(&self) -> bool {
         self.0.state.lock().has_waiting()

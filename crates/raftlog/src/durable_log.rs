@@ -313,7 +313,7 @@ impl DurableLog {
     /// Deletes segments whose entries are all below `flushed`, the index up to which the state
     /// machine is durable. The entry at `flushed` stays, because at the next start its term is
     /// compared with that of the state machine. Segments with entries from `wanted` on are kept for
-    /// members that lag, up to `wanted_bytes_max` bytes of them.
+    /// members that lag, up to `wanted_bytes_max` bytes of them, and half of the space that is left.
     ///
     /// Returns the highest index that may be deleted now.
     ///
@@ -326,12 +326,20 @@ impl DurableLog {
         wanted_bytes_max: u64,
     ) -> Result<Option<LogIndex>, Error> {
         let (mut gone, mut low) = (None, None);
+        let available = self
+            .disk
+            .available_bytes(self.wal.dir())
+            .unwrap_or(u64::MAX);
         let mut tops = lock(&self.tops);
         let unneeded = tops.iter().take_while(|(_, top)| *top < flushed);
         let unneeded_bytes: u64 = unneeded
             .map(|(seq, _)| self.options.segment_len(*seq))
             .sum();
-        let mut over = unneeded_bytes.saturating_sub(wanted_bytes_max);
+        // The next two segments come first.
+        let spare = available
+            .saturating_add(unneeded_bytes)
+            .saturating_sub(self.options.segment_bytes.saturating_mul(2));
+        let mut over = unneeded_bytes.saturating_sub(wanted_bytes_max.min(spare / 2));
         while tops.len() > 1 && tops[0].1 < flushed && (tops[0].1 < wanted || over > 0) {
             over = over.saturating_sub(self.options.segment_len(tops[0].0));
             gone = gone.max(tops.pop_front().map(|(_, top)| top));

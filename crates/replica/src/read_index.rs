@@ -165,6 +165,19 @@ impl ReadIndexBatcher {
         settle(ready.into_values().flatten(), Ok(()));
     }
 
+    /// Fails the reads that wait for entries which this member cannot apply. Clients repeat a read
+    /// after this error.
+    #[doc(hidden)]
+    pub fn fail_unapplied(&self) {
+        let mut waiting = self.waiting.lock();
+        let reads = waiting.for_apply.values_mut();
+        let of_clients =
+            reads.flat_map(|reads| reads.extract_if(.., |read| read.completions.is_some()));
+        let failed = Vec::from_iter(of_clients);
+        drop(waiting);
+        settle(failed, Err(ReadFailure::LeaderChanged));
+    }
+
     fn ask(self: &Arc<Self>, node: NodeHandle, reads: Vec<PendingRead>) {
         self.asked.fetch_add(1, Ordering::Relaxed);
         let (batcher, asker) = (self.clone(), node.clone());

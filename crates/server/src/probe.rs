@@ -148,8 +148,14 @@ impl Probe for MemberProbe {
     }
 
     fn disk_trouble(&self) -> Option<String> {
-        if self.outages.has(Outage::DiskFull) {
-            return Some("the disk is full, so writes are refused".to_owned());
+        let full = match (self.engine.is_disk_full(), self.engine.is_majority_full()) {
+            (true, true) => Some("the disk is full, so writes are refused"),
+            (true, false) => Some("the disk is full"),
+            (false, true) => Some("the disk is full on other members, so writes are refused"),
+            (false, false) => None,
+        };
+        if let Some(full) = full {
+            return Some(full.to_owned());
         }
         let seconds = self.outages.writing_for().as_secs();
         let is_stalled = self.outages.has(Outage::DiskStalled);
@@ -158,6 +164,10 @@ impl Probe for MemberProbe {
 
     fn has_outage(&self, outage: Outage) -> bool {
         self.outages.has(outage)
+    }
+
+    fn absence(&self) -> Option<Outage> {
+        self.engine.availability().outage()
     }
 
     fn alarms(&self) -> Vec<AlarmKind> {

@@ -6,9 +6,10 @@ mod connection;
 mod counted_page;
 mod front_page;
 mod runtimes;
+mod send_on;
 mod start_gate;
 
 pub(crate) use accept::accept_all;
 pub(crate) use connection::{ConnectionServer, ListenerKind};
 pub(crate) use runtimes::Runtimes;
-pub(crate) use start_gate::StartGate;
+pub(crate) use start_gate::{StartGate, asks_for_liveness};

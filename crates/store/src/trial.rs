@@ -92,6 +92,12 @@ pub fn run(reader: &mut Reader, request: &TxnRequest) -> Result<Option<Excess>, 
 /// Reads the rows that the comparisons and the chosen branch of a transaction would read if it were
 /// applied now, so that they are in memory when it is. Errors are left to the log.
 pub fn fetch_rows(reader: &mut Reader, request: &TxnRequest) {
+    response_bytes(reader, request);
+}
+
+/// As [`fetch_rows`], and returns the size of those that the response would have.
+#[doc(hidden)]
+pub fn response_bytes(reader: &mut Reader, request: &TxnRequest) -> usize {
     let view = reader.view();
     let mut trial = Trial {
         rows: ReadView::new(reader, &view),
@@ -100,6 +106,7 @@ pub fn fetch_rows(reader: &mut Reader, request: &TxnRequest) {
     };
     let _left_to_the_log = txn::choose(&mut trial.rows, request)
         .and_then(|path| trial.branch(path.ops(request), Some(&path)));
+    trial.response.bytes()
 }
 
 struct Trial<'r> {

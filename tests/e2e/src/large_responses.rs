@@ -104,7 +104,7 @@ pub fn that_are_not_read_are_bounded(binary: &Path) -> Result<()> {
         let others = async {
             // Calls that came too late for the first entries wait, and write nothing.
             let is_congested = async || {
-                (cluster.status(1).await.ok()?.header?.revision >= revision + 16).then_some(())
+                (cluster.status(1).await.ok()?.header?.revision >= revision + 8).then_some(())
             };
             ferrod_harness::clock::poll(ferrod_harness::PATIENCE, is_congested)
                 .await

@@ -8,6 +8,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::not_run::NotRun;
+use crate::{Program, native};
 
 /// Returns the content of all files in a folder.
 pub fn contents(folder: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
@@ -21,6 +22,33 @@ pub fn contents(folder: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
         }
     }
     Ok(all)
+}
+
+/// A disk whose syncs can be held up.
+#[derive(Debug)]
+pub struct PausingDisk(PathBuf);
+
+impl PausingDisk {
+    /// Puts a program on such a disk.
+    pub fn under(program: Program, folder: &Path) -> Result<(PausingDisk, Program)> {
+        let (launcher, pause) = (folder.join("slow_sync"), folder.join("pause"));
+        native::build("slow_sync", &launcher, &[])?;
+        let program = program
+            .inside([launcher.into(), "0".into()])
+            .variable("SYNC_PAUSE", pause.to_string_lossy());
+        Ok((PausingDisk(pause), program))
+    }
+
+    /// Holds up all syncs, until this is dropped.
+    pub fn pause(&self) -> Result<()> {
+        Ok(std::fs::write(&self.0, "")?)
+    }
+}
+
+impl Drop for PausingDisk {
+    fn drop(&mut self) {
+        let _may_not_be_paused = std::fs::remove_file(&self.0);
+    }
 }
 
 /// A file system in memory, unmounted when dropped.

@@ -28,6 +28,8 @@ const PIECES_MAX: usize = 64;
 /// The same for a link with a limited rate. More of them would be buffered here, as if they were
 /// already delivered.
 const SLOW_PIECES_MAX: usize = 4;
+/// The same for a wide link.
+const WIDE_PIECES_MAX: usize = 1024;
 /// Size of packets as in a real network. On loopback they are so large that the sender's system
 /// accepts megabytes at once.
 const PACKET_BYTES: u32 = 1400;
@@ -43,6 +45,8 @@ const BLOCKED_PAUSE: Duration = Duration::from_millis(10);
 pub struct Faults {
     /// Each piece is delayed by this many milliseconds, and never overtakes another.
     pub delay: Range<u64>,
+    /// Whether so much can be on its way that the delay does not limit the rate.
+    pub is_wide: bool,
     /// Maximum number of bytes per second.
     pub bytes_per_second: Option<u64>,
     /// Nothing arrives, but the connections stay open.
@@ -301,14 +305,20 @@ async fn pass(
     traffic: Option<&Traffic>,
     mut left: u64,
 ) {
-    let (pieces, mut queue) = mpsc::channel::<(Instant, Vec<u8>)>(PIECES_MAX);
+    let (pieces, mut queue) = mpsc::channel::<(Instant, Vec<u8>)>(WIDE_PIECES_MAX);
     let read = async move {
         let mut due = now();
         loop {
-            if shared.faults(from, to).bytes_per_second.is_some() {
-                // This only waits until few pieces are left.
-                drop(pieces.reserve_many(PIECES_MAX - SLOW_PIECES_MAX).await);
-            }
+            let pieces_max = match shared.faults(from, to) {
+                Faults {
+                    bytes_per_second: Some(_),
+                    ..
+                } => SLOW_PIECES_MAX,
+                Faults { is_wide: true, .. } => WIDE_PIECES_MAX,
+                _ => PIECES_MAX,
+            };
+            // This only waits until few enough pieces are left.
+            drop(pieces.reserve_many(WIDE_PIECES_MAX - pieces_max).await);
             let mut piece = vec![0; PIECE_BYTES];
             let Ok(len @ 1..) = incoming.read(&mut piece).await else {
                 return;

@@ -8,7 +8,7 @@ use crate::{command_line, environment, file};
 /// A value other than the default: as a flag, in the file, and in the help text.
 fn sample(field: Field) -> Option<(&'static str, &'static str, &'static str)> {
     Some(match field {
-        Field::Text(_) => ("x y", "x y", "x y"),
+        Field::Text(_) | Field::Rules(_) => ("x y", "x y", "x y"),
         Field::Word(_, words) => (words[1], words[1], words[1]),
         Field::QuotedWord(_, words) => (words[3], words[3], words[3]),
         Field::Unsigned(_) | Field::Unsigned32(_) => ("0x2a", "42", "42"),

@@ -47,6 +47,8 @@ pub(crate) enum Field {
     Urls(Slot<Vec<MemberUrl>>),
     /// `A=true,B=false`. If the flag occurs several times, the values are combined.
     Gates(Slot<String>),
+    /// Rules for prefixes, with one text for each time that the flag occurs.
+    Rules(Slot<Vec<String>>),
     /// Any value, which is ignored.
     Ignored,
 }
@@ -137,6 +139,8 @@ impl Field {
                 *slot(options) = text.parse().map_err(|_| ValueError::Duration)?;
             }
             Field::List(slot) | Field::Words(slot) => *slot(options) = words(text),
+            Field::Rules(slot) if text.is_empty() => slot(options).clear(),
+            Field::Rules(slot) => slot(options).push(text.to_owned()),
             Field::Origins(slot) => *slot(options) = origins(text)?,
             Field::Urls(slot) => {
                 if !text.is_empty() {
@@ -163,6 +167,7 @@ impl Field {
             self,
             Field::Word(..)
                 | Field::Words(_)
+                | Field::Rules(_)
                 | Field::Origins(_)
                 | Field::Gates(_)
                 | Field::Urls(_)
@@ -180,7 +185,11 @@ impl Field {
         let outcome = self.set_as_in_etcd(options, node);
         let is_list = matches!(
             self,
-            Field::Words(_) | Field::Origins(_) | Field::Gates(_) | Field::Urls(_)
+            Field::Words(_)
+                | Field::Rules(_)
+                | Field::Origins(_)
+                | Field::Gates(_)
+                | Field::Urls(_)
         );
         match (&outcome, node) {
             (Err(ValueError::Shape { .. }), YamlValue::Text(text)) => {
@@ -215,6 +224,7 @@ impl Field {
             Field::Text(slot) | Field::QuotedWord(slot, _) => *slot(options) = scalar(node)?,
             Field::Word(..)
             | Field::Words(_)
+            | Field::Rules(_)
             | Field::Origins(_)
             | Field::Gates(_)
             | Field::Urls(_) => self.set(options, &scalar(node)?)?,
@@ -235,7 +245,7 @@ impl Field {
             Field::Unsigned32(slot) => slot(options).to_string(),
             Field::Signed(slot) | Field::SignedAmount(slot, _) => slot(options).to_string(),
             Field::Duration(slot) => slot(options).to_string(),
-            Field::List(slot) | Field::Words(slot) | Field::Origins(slot) => {
+            Field::List(slot) | Field::Words(slot) | Field::Rules(slot) | Field::Origins(slot) => {
                 slot(options).join(",")
             }
             Field::Urls(slot) => {

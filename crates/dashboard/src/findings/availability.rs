@@ -159,8 +159,8 @@ fn answering(cluster: &Overview, member: &MemberEntry, report: &Report) -> Optio
     let name = member.name();
     if report.is_disk_full == Some(true) {
         return Some(Id::DiskFull.problem(
-            format!("The disk of {name} is full, so it refuses writes."),
-            "Free or add space on its volume, or delete keys and compact. It continues without a restart.",
+            format!("The disk of {name} is full. Writes need a majority with room."),
+            "Free or add space on its volume; it continues without a restart. Unless it has fallen behind, you can also delete keys, compact and defragment.",
         ));
     }
     if let Some(trouble) = &report.trouble {

@@ -73,11 +73,22 @@ fn database(member: &MemberEntry, report: &Report) -> Option<(u64, Finding)> {
     Some((percent, finding.about(member)))
 }
 
+/// New keys must fit into 90 %, so the usage may stop just below that.
+const REFUSING_PERCENT: u64 = 89;
+
 fn memory(member: &MemberEntry, report: &Report) -> Option<(u64, Finding)> {
     let quotas = report.quotas.as_ref()?;
     let percent = nearly_full(quotas.memory_used_bytes, quotas.memory_quota_bytes)?;
-    let finding = Id::MemoryQuota.warning(
-        format!("Keys and leases have used {percent}% of the memory quota of {} on {}.", format_size(quotas.memory_quota_bytes), member.name()),
+    let refuses = nearly_full(quotas.memory_used_bytes, quotas.memory_enforced_bytes)
+        >= Some(REFUSING_PERCENT);
+    let severity = if refuses { Id::problem } else { Id::warning };
+    let finding = severity(
+        Id::MemoryQuota,
+        format!(
+            "Keys and leases have used {percent}% of the memory quota of {} on {}.",
+            format_size(quotas.memory_quota_bytes),
+            member.name()
+        ),
         "New keys fit up to 90%. Delete keys and compact, or give the members more memory (`--quota-memory-bytes`).",
     );
     Some((percent, finding.about(member)))

@@ -83,6 +83,7 @@ fn each_fault_in_a_report_is_one_finding() {
         (json!({"is_disk_full": null}), "warning not-examined m1", "in part"),
         (json!({"db_used_bytes": 800}), "warning quota m1", "80%"),
         (json!({"quotas": {"memory_used_bytes": 9, "memory_quota_bytes": 10}}), "warning memory-quota m1", "90%"),
+        (json!({"quotas": {"memory_used_bytes": 9, "memory_quota_bytes": 10, "memory_enforced_bytes": 10}}), "problem memory-quota m1", "90%"),
         (prefix(80, 100), "warning prefix-quota", "/a/*/ has used 80%"),
         (prefix(0, 501), "warning large-prefix-quota", "above half"),
         (json!({"quotas": {"rules": "/a/=5"}}), "warning differing-flags", "/a/=5 on m1; not set on m2, m3"),

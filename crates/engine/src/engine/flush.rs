@@ -231,7 +231,7 @@ impl FlushLoop {
     fn tell_room(&self, disk_full: bool) {
         match (self.disk_full.swap(disk_full, Ordering::Relaxed), disk_full) {
             (false, true) => tracing::error!(
-                "no space left for the backend; writes are refused until there is some"
+                "no space left for the backend; writes are refused unless a majority has some"
             ),
             (true, false) => tracing::info!("the backend has space again"),
             _ => {}

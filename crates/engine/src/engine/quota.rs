@@ -43,16 +43,14 @@ impl Engine {
         })
     }
 
-    /// Whether the disk is full for the log or the database. Requests that need no space are still
-    /// accepted.
+    /// Whether the disk is full for the log or the database.
     pub fn is_disk_full(&self) -> bool {
         self.disk_full.load(Ordering::Relaxed) || self.node.status().full
     }
 
     /// Refuses a request that exceeds the quota, and raises the alarm.
     ///
-    /// A full disk raises no alarm, because it concerns only this member and ends without an
-    /// administrator.
+    /// Full disks raise no alarm, so that writes resume as soon as there is space.
     ///
     /// # Errors
     /// `database space exceeded`. The request was not proposed.
@@ -61,7 +59,7 @@ impl Engine {
         cost: u64,
         completions: &Arc<CompletionQueue>,
     ) -> Result<(), RequestError> {
-        if cost > 0 && self.is_disk_full() {
+        if cost > 0 && self.is_majority_full() {
             return Err(ApiError::NoSpace.into());
         }
         let Some(quota) = self.limits.quota_bytes else {

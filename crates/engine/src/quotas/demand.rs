@@ -26,6 +26,17 @@ pub struct QuotaNeed {
     pub limit_bytes: u64,
 }
 
+/// What a put does to its key.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Change {
+    /// It adds a few bytes at most, as when Kubernetes marks an object for deletion.
+    Mark,
+    /// It makes the row a little longer, as the last status of a pod does.
+    Rewrite,
+    Update,
+    Create,
+}
+
 /// The demand for each quota that a request touches.
 #[derive(Default)]
 pub(super) struct Demands(BTreeMap<Quota, Demand>);
@@ -37,6 +48,7 @@ struct Demand {
     bytes: u64,
     /// Of the most expensive one that creates a key.
     creating_bytes: Option<u64>,
+    largest: Change,
 }
 
 impl Demands {
@@ -62,24 +74,28 @@ impl Demands {
         demands
     }
 
-    pub(super) fn add(&mut self, quota: Quota, limit: u64, bytes: u64, creates: bool) {
-        let creating_bytes = creates.then_some(bytes);
+    pub(super) fn add(&mut self, quota: Quota, limit: u64, bytes: u64, change: Change) {
+        let creating_bytes = (change == Change::Create).then_some(bytes);
         self.insert(
             quota,
             Demand {
                 limit,
                 bytes,
                 creating_bytes,
+                largest: change,
             },
             Demand::and,
         );
     }
 
-    /// `used_bytes` is called with each quota and its limit.
-    pub(super) fn first_exceeded(self, used_bytes: impl Fn(&Quota, u64) -> u64) -> Option<Quota> {
+    /// `used_bytes` is called with each quota, its limit, and the largest change.
+    pub(super) fn first_exceeded(
+        self,
+        used_bytes: impl Fn(&Quota, u64, Change) -> u64,
+    ) -> Option<Quota> {
         self.0.into_iter().find_map(|(quota, demand)| {
             let (bytes, limit) = demand.tightest();
-            (used_bytes(&quota, demand.limit) + bytes > limit).then_some(quota)
+            (used_bytes(&quota, demand.limit, demand.largest) + bytes > limit).then_some(quota)
         })
     }
 
@@ -120,6 +136,7 @@ impl Demand {
         Demand {
             bytes: self.bytes + other.bytes,
             creating_bytes: creating_here.max(creating_there),
+            largest: self.largest.max(other.largest),
             ..self
         }
     }
@@ -128,12 +145,12 @@ impl Demand {
         Demand {
             bytes: self.bytes.max(other.bytes),
             creating_bytes: self.creating_bytes.max(other.creating_bytes),
+            largest: self.largest.max(other.largest),
             ..self
         }
     }
 
-    /// The bytes and the limit of the path that is refused first. The last tenth is for updates,
-    /// without which Kubernetes can neither delete a pod nor remove a finalizer.
+    /// The bytes and the limit of the path that is refused first. The last tenth is for updates.
     fn tightest(self) -> (u64, u64) {
         let reserve = self.limit / 10;
         match self.creating_bytes {

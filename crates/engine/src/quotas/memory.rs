@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use ferrod_mvcc::{KeyRange, View};
 
-use super::demand::{Demands, Quota};
+use super::demand::{Change, Demands, Quota};
 
 /// What a member needs without any keys.
 const BASE_BYTES: u64 = 64 << 20;
@@ -103,14 +103,18 @@ impl MemoryQuota {
         }
     }
 
-    /// Enforces what a quorum of the running voters can hold. So a large member does not take keys
-    /// that would end the cluster, and a small one that is not needed refuses nothing.
-    pub fn follow_quorum(&self, running: &[MemoryLimits], voters: usize) {
+    /// Enforces what a majority of the voters can hold, running or not. One that has been silent since the
+    /// start is taken to be like the smallest `known` one that could have let `used_bytes` pass.
+    pub fn follow_quorum(&self, mut known: Vec<MemoryLimits>, voters: usize, used_bytes: u64) {
+        known.sort_unstable_by_key(|limits| limits.quota_bytes);
+        // Concurrent writes overshoot a little.
+        let sufficient = known.iter().find(|it| it.quota_bytes >= used_bytes / 8 * 7);
+        let assumed = *sufficient.or(known.last()).unwrap_or(&self.own);
+        known.resize(voters.max(1), assumed);
         let of_quorum = |bytes: fn(&MemoryLimits) -> u64| {
-            let mut all: Vec<u64> = running.iter().map(bytes).collect();
+            let mut all: Vec<u64> = known.iter().map(bytes).collect();
             all.sort_unstable();
-            let largest = all.into_iter().rev().take(voters / 2 + 1);
-            largest.min().unwrap_or(bytes(&self.own))
+            all[(all.len() - 1) / 2]
         };
         self.quota_bytes
             .store(of_quorum(|limits| limits.quota_bytes), Ordering::Relaxed);
@@ -168,14 +172,19 @@ impl MemoryQuota {
         self.used_bytes(view) >= self.enforced().quota_bytes / 2
     }
 
-    pub(super) fn add_put(&self, view: &View, key: &[u8], creates: bool, demands: &mut Demands) {
+    pub(super) fn add_put(&self, view: &View, key: &[u8], change: Change, demands: &mut Demands) {
         if key == COMPACTION_KEY
             && view.key_memory(KeyRange::Single(key)) < COMPACTION_KEY_BYTES_MAX
         {
             return;
         }
-        let bytes = PUT_BYTES + if creates { key.len() as u64 } else { 0 };
-        demands.add(Quota::Memory, self.enforced().quota_bytes, bytes, creates);
+        let bytes = PUT_BYTES
+            + if change == Change::Create {
+                key.len() as u64
+            } else {
+                0
+            };
+        demands.add(Quota::Memory, self.enforced().quota_bytes, bytes, change);
     }
 
     /// A grant counts as an update, because kube-apiserver takes a new lease to update its endpoint.
@@ -184,7 +193,7 @@ impl MemoryQuota {
             Quota::Memory,
             self.enforced().quota_bytes,
             LEASE_BYTES,
-            false,
+            Change::Update,
         );
     }
 }

@@ -74,14 +74,32 @@ fn the_last_tenth_is_for_updates() {
     let mut store = Store::new("/a/=10000", -1);
     // The key and the overhead of a put take 260 bytes.
     assert!(!store.write(&put("/a/k", 9001 - 260)));
-    assert!(store.write(&put("/a/k", 9000 - 260)));
+    assert!(store.write(&put("/a/j", 0)) && store.write(&put("/a/k", 8700)));
     let rest = 10_000 - store.view().usage_below(b"/a/").bytes() as usize - 260;
-    assert!(!store.write(&PutRequest {
+    assert!(!store.write(&put("/a/j", rest + 1)));
+    assert!(store.write(&put("/a/j", rest)));
+}
+
+#[test]
+fn a_prefix_far_above_a_new_rule_only_takes_marks() {
+    let mut store = Store::new("/a/=100000", -1);
+    store.fill(|number| put(&format!("/a/{number}"), 2000));
+    store.quotas.rules = "/a/=10000".parse().unwrap();
+    assert!(!store.write(&put("/a/0", 2250)) && store.write(&put("/a/0", 2080)));
+}
+
+#[test]
+fn at_a_full_prefix_only_the_history_bounds_rewrites() {
+    let mut store = Store::new("/a/=100000", -1);
+    let pod = |bytes| move |number| put(&format!("/a/{number}"), bytes);
+    let pods = store.fill(pod(1000));
+    assert!(store.fill(pod(2000)) < pods / 10);
+    assert!(store.fill(pod(1020)) > pods * 9 / 10);
+    store.fill(|_| PutRequest {
         ignore_value: true,
-        ..put("/a/k", 0)
-    }));
-    assert!(!store.write(&put("/a/k", rest + 1)));
-    assert!(store.write(&put("/a/k", rest)));
+        ..pod(0)(0)
+    });
+    assert!(store.view().usage_below(b"/a/").history_bytes < 100_000);
 }
 
 #[test]
@@ -173,21 +191,22 @@ fn the_key_of_kubernetes_compactions_passes_but_not_without_end() {
 }
 
 #[test]
-fn the_quota_is_that_of_a_quorum_of_the_running_voters() {
-    for (running, voters, expected) in [
-        (&[9, 1, 1][..], 3, 1),
-        (&[1, 9, 8], 3, 8),
-        (&[9, 1], 3, 1),
-        (&[9, 2], 5, 2),
-        (&[-1, 3, 4], 3, 4),
-        (&[], 1, 7),
+fn the_quota_is_that_of_a_majority_and_no_failure_changes_it() {
+    for (running, voters, used, expected) in [
+        (&[9, 1, 1][..], 3, 8, 1),
+        (&[1, 9, 8], 3, 0, 8),
+        (&[90, 10], 3, 20, 90),
+        (&[90, 10], 3, 11, 10),
+        (&[9, 1], 2, 8, 1),
+        (&[-1, 3, 4], 3, 0, 4),
+        (&[], 1, 0, 7),
     ] {
         let quota = MemoryQuota::new(MemoryLimits::new(7, None));
         let limits: Vec<_> = running
             .iter()
             .map(|flag| MemoryLimits::new(*flag, None))
             .collect();
-        quota.follow_quorum(&limits, voters);
+        quota.follow_quorum(limits, voters, used);
         assert_eq!(quota.enforced().quota(), Some(expected), "{running:?}");
     }
 }

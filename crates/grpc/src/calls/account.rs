@@ -66,6 +66,14 @@ impl Call {
         self.request.get().map_or(&[], |request| request)
     }
 
+    /// Tells the connection whose responses it carries.
+    pub(super) fn name_caller(&self) {
+        let (name, _) = self.caller();
+        if !name.is_empty() {
+            self.limits.name_caller(name);
+        }
+    }
+
     fn caller(&self) -> (&str, Option<IpAddr>) {
         let name = match (self.user.username.as_str(), self.credentials.common_name()) {
             ("", Some(common_name)) => common_name,

@@ -15,6 +15,7 @@ use tonic::Status;
 use super::dispatch::Call;
 use super::status;
 use ferrod_engine::Engine;
+use ferrod_engine::internal::Need;
 
 pub(super) async fn member_list(
     call: &Call,
@@ -22,7 +23,8 @@ pub(super) async fn member_list(
 ) -> Result<MemberListResponse, Status> {
     let engine = &call.worker.engine;
     if request.linearizable {
-        engine.barrier(call.options.timeout).await?;
+        call.require(Need::Log)?;
+        call.worker.barrier(call.options.timeout).await?;
     }
     let (header, members) = answer(engine);
     Ok(MemberListResponse { header, members })
@@ -34,7 +36,8 @@ pub(super) async fn member_add(
 ) -> Result<MemberAddResponse, Status> {
     let engine = &call.worker.engine;
     let urls = peer_urls(&request.peer_urls)?;
-    let listed = call.worker.services.listed_urls.lock().clone();
+    let listing = call.worker.services.listing.lock().clone();
+    let listed = listing.map(|listing| Vec::from_iter(listing.members.into_values()));
     let learners_max = match listed {
         Some(listed) if !urls.iter().any(|url| listed.contains(url)) => {
             return Err(Status::failed_precondition(

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use ferrod_concurrency::{Api, Events, LeaderObserver, service};
+use ferrod_env::steps::LITTLE_BYTES;
 use ferrod_metrics::Rpc;
 use ferrod_proto::ApiError;
 use ferrod_proto::etcdserverpb::watch_request::RequestUnion;
@@ -31,10 +32,9 @@ use tonic::Status;
 use super::dispatch::Call;
 use super::in_process::{InProcessClient, ResponseMessages};
 use super::leader_check::LeaderCheck;
-use super::paced::paced;
+use super::pieces::Pieces;
 use super::reply::{self, ReplyBody};
 use super::status;
-use crate::limits::unsent::Headroom;
 use ferrod_engine::Engine;
 
 type Outcome<T> = Result<T, service::Error<Status>>;
@@ -91,26 +91,30 @@ pub(super) fn observe(calls: InnerCalls, request: &LeaderRequest) -> Response<Re
         limits,
         ..
     } = calls.outer_call.clone();
+    let stopped = calls.outer_call.end_of_stream();
     let observer = LeaderObserver::new(calls, &request.name);
     let (engine, has_leader) = (worker.engine.clone(), options.has_leader);
     let check = has_leader.then(|| LeaderCheck::new(engine.election_timeout));
     let leaders = stream::try_unfold((observer, check), move |(mut observer, mut check)| {
-        let engine = engine.clone();
+        let (engine, limits) = (engine.clone(), limits.clone());
         async move {
             let leader = tokio::select! {
                 leader = observer.next() => leader?,
                 () = no_leader(&engine, check.as_mut()) => return Err(status::of(ApiError::NoLeader)),
             };
             let leader = ferrod_framing::encode_frame(&leader)?;
-            Ok(Some((leader.into(), (observer, check))))
+            // It stays in the account for whose room the inner call has waited.
+            let unsent = match leader.len() {
+                bytes @ ..=LITTLE_BYTES => limits.unsent_of_others.add(bytes),
+                bytes => limits.unsent.add(bytes),
+            };
+            Ok(Some((
+                Pieces::part_of(unsent.as_ref(), leader),
+                (observer, check),
+            )))
         }
     });
-    let leaders = paced(
-        Box::pin(leaders),
-        limits.unsent_of_others.clone(),
-        Headroom::Little,
-    );
-    reply::stream(leaders, worker.stopped())
+    reply::stream(leaders, stopped)
 }
 
 /// Ready when the cluster has had no leader for too long. Never without a check.
@@ -137,7 +141,13 @@ where
     // Dropped together with this future, which hyper drops when the client cancels the call.
     let (_caller_waits, caller_is_gone) = oneshot::channel();
     let served = tokio::spawn(serve(cancellation(call, caller_is_gone)));
-    match served.await {
+    let window = &call.worker.services.write_window;
+    let served = match call.request_bytes().len() {
+        ..=LITTLE_BYTES => served.await,
+        // The request stays in memory for as long as it waits.
+        _ => window.park(call.turn_request(), served).await?,
+    };
+    match served {
         Ok(outcome) => to_status(outcome),
         // The runtime ends.
         Err(_) => Err(status::of(ApiError::Stopped)),
@@ -213,7 +223,7 @@ impl InnerCalls {
         let requests = Box::pin(stream::iter([ferrod_framing::encode_frame(request)?]));
         let client = InProcessClient::of_call(&self.outer_call);
         let opened = client.stream(Rpc::Watch, &self.headers, requests).await;
-        opened.map_err(without_code)
+        Ok(opened.map_err(without_code)?.counting_copies(&client))
     }
 }
 

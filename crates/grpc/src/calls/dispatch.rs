@@ -136,7 +136,7 @@ pub(super) fn call(
     let mut headers = CallHeaders::new(headers);
     headers.bytes += held_bytes;
     let credentials = CallCredentials::new(&headers, common_name);
-    let mut call = match Call::admit(worker, limits, rpc, credentials, &headers, began) {
+    let mut call = match Call::new(worker, limits, rpc, credentials, &headers, began) {
         Ok(call) => call,
         Err(refused) => {
             record.end(Err(&refused), engine.clock.now().saturating_sub(began));
@@ -145,17 +145,19 @@ pub(super) fn call(
     };
     call.audited = record.audited();
     call.kind = kind;
-    // Calls of this process only inherit the header.
-    call.compresses = call.options.encoding == Encoding::Gzip
-        && matches!(body, RequestBody::Network(_) | RequestBody::Other(_));
+    call.is_grpc = matches!(body, RequestBody::Network(_) | RequestBody::Other(_));
     Either::Right(async move {
-        if call.worker.services.held_calls.holds(rpc)
-            && let Err(stopped) = Box::pin(wait_until_ready(&call.worker)).await
+        if !call.is_served()
+            && let Err(refused) = Box::pin(call.wait_until_served()).await
         {
-            return finish(&call, record, Err(stopped));
+            return finish(&call, record, Err(refused));
+        }
+        if let Err(refused) = call.check_role() {
+            return finish(&call, record, Err(status::of(refused)));
         }
         let answered = match call.authorize().await {
             Ok(()) => {
+                call.name_caller();
                 let mut answered = pin!(route(&call, &mut body));
                 poll_fn(|cx| poll_route(answered.as_mut(), cx)).await
             }
@@ -163,13 +165,6 @@ pub(super) fn call(
         };
         finish(&call, record, answered)
     })
-}
-
-async fn wait_until_ready(worker: &Worker) -> Result<(), Status> {
-    tokio::select! {
-        () = worker.services.held_calls.wait() => Ok(()),
-        () = worker.stopped() => Err(status::of(ApiError::Stopped)),
-    }
 }
 
 /// Records how a call ended, and returns its response.
@@ -206,7 +201,8 @@ fn finish(call: &Call, record: CallRecord, answered: Answered) -> Response<Reply
                     record.end(Ok(()), took)
                 }
             }
-            match call.compresses {
+            // Calls of this process only inherit the header.
+            match call.is_grpc && call.options.encoding == Encoding::Gzip {
                 true => compression::compress(response),
                 false => response,
             }
@@ -238,8 +234,8 @@ pub(crate) struct Call {
     pub(crate) options: CallOptions,
     pub(crate) rpc: Rpc,
     pub(super) kind: CallKind,
-    /// Whether responses are compressed, as the requests may be.
-    compresses: bool,
+    /// Whether it comes from a gRPC client, and not from this process.
+    pub(super) is_grpc: bool,
     pub(super) credentials: CallCredentials,
     /// The user when the call arrived. There is none while authentication is disabled.
     pub(super) user: AuthInfo,
@@ -256,8 +252,8 @@ pub(crate) struct Call {
 type Answered = Result<Response<ReplyBody>, Status>;
 
 impl Call {
-    /// Checks a call before its message is read.
-    fn admit(
+    /// Reads the headers of a call.
+    fn new(
         worker: Arc<Worker>,
         limits: Arc<ConnectionLimits>,
         rpc: Rpc,
@@ -265,27 +261,18 @@ impl Call {
         headers: &CallHeaders<'_>,
         began: Duration,
     ) -> Result<Call, Status> {
-        if let Some(reason) = worker.engine.recovery.reason() {
-            return Err(status::recovering(reason));
-        }
-        if worker.engine.is_learner() && !is_for_learners(rpc) {
-            return Err(status::of(ApiError::NotSupportedForLearner));
-        }
         let options = CallOptions::from_headers(headers)?;
         let version = headers.client_version;
         worker
             .client_versions
             .count(&worker.engine.metrics, rpc, version);
-        if options.has_leader && worker.engine.node.status().soft.leader.known().is_none() {
-            return Err(status::of(ApiError::NoLeader));
-        }
         Ok(Call {
             worker,
             limits,
             options,
             rpc,
             kind: CallKind::Plain,
-            compresses: false,
+            is_grpc: false,
             credentials,
             user: AuthInfo::default(),
             began,
@@ -293,6 +280,23 @@ impl Call {
             audited: None,
             inner_headers: concurrency::inner_headers(rpc, headers.all),
         })
+    }
+
+    /// etcd's checks before the message is read.
+    fn check_role(&self) -> Result<(), ApiError> {
+        if self.is_at_learner() && !is_for_learners(self.rpc) {
+            return Err(ApiError::NotSupportedForLearner);
+        }
+        if self.lacks_leader() {
+            return Err(ApiError::NoLeader);
+        }
+        Ok(())
+    }
+
+    /// Whether etcd's rules for learners apply. A spare of a members file serves everything, because it
+    /// may have been a voter, and clients still have its endpoint.
+    pub(super) fn is_at_learner(&self) -> bool {
+        self.worker.engine.is_learner() && self.worker.services.listing.lock().is_none()
     }
 
     /// Responds with an encoded message, which counts as unsent until the client has read it.

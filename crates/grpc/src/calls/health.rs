@@ -12,7 +12,13 @@ use tonic::Status;
 
 use super::dispatch::Call;
 use super::reply::{self, ReplyBody};
-use crate::serving::status;
+
+fn status(call: &Call) -> ServingStatus {
+    call.worker
+        .services
+        .serving
+        .status(call.worker.engine.availability())
+}
 
 fn response(status: ServingStatus) -> HealthCheckResponse {
     HealthCheckResponse {
@@ -25,7 +31,7 @@ pub(super) async fn check(
     request: HealthCheckRequest,
 ) -> Result<HealthCheckResponse, Status> {
     if request.service.is_empty() {
-        Ok(response(call.worker.services.serving.status()))
+        Ok(response(status(call)))
     } else {
         Err(Status::not_found("unknown service"))
     }
@@ -35,7 +41,7 @@ pub(super) async fn list(
     call: &Call,
     _request: HealthListRequest,
 ) -> Result<HealthListResponse, Status> {
-    let status = response(call.worker.services.serving.status());
+    let status = response(status(call));
     let statuses = HashMap::from([(String::new(), status)]);
     Ok(HealthListResponse { statuses })
 }
@@ -46,20 +52,23 @@ pub(super) fn watch(
     request: HealthCheckRequest,
 ) -> Result<Response<ReplyBody>, Status> {
     let is_known = request.service.is_empty();
-    let changes = call.worker.services.serving.defragmentations.subscribe();
-    let messages = stream::unfold((changes, None), move |(mut changes, last)| async move {
-        loop {
-            let status = match is_known {
-                true => status(*changes.borrow_and_update()),
-                false => ServingStatus::ServiceUnknown,
-            };
-            if last != Some(status) {
-                let message = ferrod_framing::encode_frame(&response(status)).map(Into::into);
-                return Some((message, (changes, Some(status))));
+    let (changes, stopped) = (call.worker.services.serving.changes(), call.end_of_stream());
+    let messages = stream::unfold(
+        (call, changes, None),
+        move |(call, mut changes, last)| async move {
+            loop {
+                let status = match is_known {
+                    true => status(&call),
+                    false => ServingStatus::ServiceUnknown,
+                };
+                if last != Some(status) {
+                    let message = ferrod_framing::encode_frame(&response(status)).map(Into::into);
+                    return Some((message, (call, changes, Some(status))));
+                }
+                // The sender lives as long as the member.
+                changes.changed().await.ok()?;
             }
-            // The sender lives as long as the member.
-            changes.changed().await.ok()?;
-        }
-    });
-    Ok(reply::stream(messages, call.worker.stopped()))
+        },
+    );
+    Ok(reply::stream(messages, stopped))
 }

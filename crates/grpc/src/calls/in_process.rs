@@ -10,6 +10,7 @@ use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, Bytes, BytesMut};
 use ferrod_env::steps;
+use ferrod_env::steps::LITTLE_BYTES;
 use ferrod_framing::{PREFIX_BYTES, framed_len, take_frame};
 use ferrod_metrics::Rpc;
 use ferrod_proto::usage::{UsageReport, UsageRequest};
@@ -26,6 +27,7 @@ use super::reply::ReplyBody;
 use super::request_body::{FramedMessages, RequestBody};
 use crate::limits::connection::{ConnectionLimits, HeldPermits};
 use crate::limits::copy_room::CopyRoom;
+use crate::limits::turns::TurnRequest;
 use crate::limits::unfinished::UnfinishedOfConnection;
 use crate::limits::unsent::{Headroom, UnsentResponse};
 use crate::worker::Worker;
@@ -62,7 +64,8 @@ impl InProcessClient {
             worker: call.worker.clone(),
             limits: call.limits.clone(),
             common_name: call.credentials.common_name().cloned(),
-            held_bytes: call.options.held_bytes as usize + call.request_bytes().len(),
+            // The request, and a response that may repeat its value.
+            held_bytes: call.options.held_bytes as usize + 2 * call.request_bytes().len(),
             kind: CallKind::Plain,
             listing: Weak::new(),
         }
@@ -141,7 +144,13 @@ impl InProcessClient {
         request: Bytes,
     ) -> Result<Bytes, Status> {
         let body = RequestBody::Message(Some(request));
-        let mut responses = ResponseMessages::new(self.call(rpc, headers, body).await)?;
+        let call = self.call(rpc, headers, body);
+        let window = &self.worker.services.write_window;
+        let mut responses = ResponseMessages::new(match rpc {
+            // A large write may read between its attempts, and a read waits for the leader outside of any queue.
+            Rpc::Range if self.held_bytes > LITTLE_BYTES => window.park(self.held(), call).await?,
+            _ => call.await,
+        })?;
         let response = responses.next().await?;
         response.ok_or_else(|| Status::internal("the call has no response"))
     }
@@ -192,6 +201,18 @@ impl InProcessClient {
         let listing = Arc::default();
         self.listing = Arc::downgrade(&listing);
         listing
+    }
+
+    fn held(&self) -> TurnRequest<'_> {
+        TurnRequest {
+            engine: &self.worker.engine,
+            callers: &self.worker.callers,
+            name: "",
+            address: self.limits.remote.map(|remote| remote.ip()),
+            prefix: &[],
+            bytes: self.held_bytes as u64,
+            deadline: None,
+        }
     }
 
     /// The type of the future is hidden, because some methods make calls themselves.

@@ -31,7 +31,7 @@ pub(super) async fn range(
     request: RangeRequest,
 ) -> Result<Response<ReplyBody>, Status> {
     let engine = &call.worker.engine;
-    if engine.is_learner() && !request.serializable {
+    if call.is_at_learner() && !request.serializable {
         return Err(status::of(ApiError::NotSupportedForLearner));
     }
     validate::range(&request).map_err(status::of)?;

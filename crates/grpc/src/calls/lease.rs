@@ -163,7 +163,7 @@ pub(super) async fn keep_alive(
 ) -> Result<Response<ReplyBody>, Status> {
     let requests = call.messages(body);
     let engine = call.worker.engine.clone();
-    let (has_leader, stopped) = (call.options.has_leader, call.worker.stopped());
+    let (has_leader, stopped) = (call.options.has_leader, call.end_of_stream());
     let leader = has_leader.then(|| LeaderCheck::new(engine.election_timeout));
     let renewals = KeepAliveStream {
         engine,

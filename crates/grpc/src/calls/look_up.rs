@@ -8,7 +8,7 @@ use tonic::Status;
 
 use super::dispatch::Call;
 use super::status;
-use crate::limits::connection::ConnectionLimits;
+use crate::limits::connection::{ConnectionLimits, ResponseRoom};
 use crate::limits::read_kind::{ReadKind, ReadingCall};
 
 impl Call {
@@ -29,6 +29,12 @@ impl Call {
 impl ReadingCall for Call {
     fn limits(&self) -> &ConnectionLimits {
         &self.limits
+    }
+
+    async fn wait_for_room(&self, room: ResponseRoom) {
+        let request = self.turn_request();
+        let _timer = request.time_wait(&request.engine.metrics.queue.list_wait_seconds);
+        self.limits.wait_for_room(room).await;
     }
 
     async fn turn(&self, queue: &Queue, kind: ReadKind) -> Result<Turn, RequestError> {

@@ -27,6 +27,7 @@ use futures_util::FutureExt;
 use futures_util::future::Either;
 
 use super::dispatch::{Call, CallKind};
+use crate::limits::unsent::Headroom;
 use crate::limits::write_cost::WriteCost;
 use crate::limits::write_window::WriteTurn;
 
@@ -66,30 +67,90 @@ impl Call {
     ) -> impl Future<Output = Result<Answer, RequestError>> + Send {
         let window = &self.worker.services.write_window;
         let (bytes, views) = (self.request_bytes().len(), &self.worker.engine.views);
-        let turn = match WriteCost::of(&request, bytes, views) {
-            Some(cost) if self.kind != CallKind::Cleanup => window.try_turn(cost).ok_or(cost),
-            _ => Ok(window.bypass()),
+        let cost = WriteCost::of(&request, bytes, views).filter(|_| self.kind != CallKind::Cleanup);
+        let Some(cost) = cost else {
+            return Either::Left(self.propose_in(
+                window.bypass(),
+                request,
+                self.options.timeout,
+                meter,
+            ));
         };
-        match turn {
-            Ok(turn) => Either::Left(self.propose_in(turn, request, self.options.timeout, meter)),
-            // Boxed, so that it takes no space in the futures of writes that need not wait.
-            Err(cost) => Either::Right(self.wait_and_propose(cost, request, meter).boxed()),
+        let is_certain = cost.headroom() == Headroom::Little;
+        match is_certain
+            .then(|| self.try_turn(cost, meter.is_some()))
+            .flatten()
+        {
+            Some(turn) if !window.wants_sample(self.began) => {
+                Either::Left(self.propose_in(turn, request, self.options.timeout, meter))
+            }
+            // Boxed, so that it takes no space in the futures of most writes.
+            turn => Either::Right(self.propose_timed(turn, cost, request, meter).boxed()),
         }
     }
 
-    async fn wait_and_propose(
+    fn try_turn(&self, cost: WriteCost, returns_rows: bool) -> Option<WriteTurn<'_>> {
+        let has_room = !returns_rows || self.limits.unsent_of_writes.has_room(cost.headroom());
+        has_room.then(|| self.worker.services.write_window.try_turn(cost))?
+    }
+
+    async fn propose_timed(
         &self,
-        cost: WriteCost,
+        turn: Option<WriteTurn<'_>>,
+        mut cost: WriteCost,
         request: Request,
         meter: Option<&Arc<dyn ResponseMeter>>,
     ) -> Result<Answer, RequestError> {
+        let (clock, window) = (
+            &self.worker.engine.clock,
+            &self.worker.services.write_window,
+        );
+        // The index knows neither the branch that a transaction takes, nor the rows within a limit.
+        if let (Request::Txn(txn), Headroom::Much) = (&request, cost.headroom())
+            && let Some(rows) = window
+                .park(self.turn_request(), self.fetch_rows(txn.clone()))
+                .await?
+        {
+            cost = cost.with_rows(rows as u64, self.request_bytes().len());
+        }
+        let is_sample = turn.is_some();
+        let turn = turn.or_else(|| self.try_turn(cost, meter.is_some()));
+        let queued = turn.is_none().then_some(cost);
+        let (turn, timeout) = match turn {
+            Some(turn) => (turn, self.options.timeout),
+            None => self.wait_for_turn(cost, meter.is_some()).await?,
+        };
+        let (began, ahead) = (clock.now(), window.used().saturating_sub(cost.size));
+        let answer = self.propose_in(turn, request, timeout, meter).await?;
+        if is_sample || queued.is_some() || window.wants_sample(began) {
+            window.note_latency(clock.now().saturating_sub(began), ahead, queued);
+        }
+        Ok(answer)
+    }
+
+    /// Waits for a turn at which the response has room too. Also returns the time that is left.
+    async fn wait_for_turn(
+        &self,
+        cost: WriteCost,
+        returns_rows: bool,
+    ) -> Result<(WriteTurn<'_>, Option<Duration>), RequestError> {
         let (engine, window) = (&self.worker.engine, &self.worker.services.write_window);
-        let queued = self.turn_request();
-        let latest = engine.clock.now() + engine.limits.request_timeout;
-        let deadline = queued.deadline.map_or(latest, |own| own.min(latest));
-        let turn = window.turn(queued, cost, deadline).await?;
-        let left = deadline.saturating_sub(engine.clock.now());
-        self.propose_in(turn, request, Some(left), meter).await
+        let unsent = &self.limits.unsent_of_writes;
+        let has_room = || !returns_rows || unsent.has_room(cost.headroom());
+        loop {
+            let mut queued = self.turn_request();
+            if !has_room() {
+                let _timer = queued.time_wait(&engine.metrics.queue.write_wait_seconds);
+                window.park(queued, unsent.room(cost.headroom())).await?;
+            }
+            let latest = engine.clock.now() + engine.limits.request_timeout;
+            queued.deadline = Some(queued.deadline.map_or(latest, |own| own.min(latest)));
+            let turn = window.turn(queued, cost).await?;
+            if has_room() {
+                return Ok((turn, queued.time_left()));
+            }
+            turn.end(None);
+        }
     }
 
     fn propose_in<'c>(

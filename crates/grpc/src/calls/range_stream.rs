@@ -124,7 +124,7 @@ async fn sorted(
         unsent: call.limits.unsent.add(bytes),
         messages,
     };
-    Ok(reply::stream(ready, call.worker.stopped()))
+    Ok(reply::stream(ready, call.end_of_stream()))
 }
 
 /// A stream of messages that are already encoded.

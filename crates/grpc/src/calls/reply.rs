@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use ferrod_framing::{PREFIX_BYTES, encode_frame};
-use ferrod_proto::ApiError;
 use futures_util::Stream;
 use http::{HeaderMap, HeaderValue, Response, StatusCode};
 use http_body::{Body, Frame};
@@ -29,8 +28,8 @@ use crate::limits::unsent::UnsentResponse;
 /// Each item consists of complete gRPC messages with their prefixes.
 type FrameStream = Pin<Box<dyn Stream<Item = Result<Pieces, Status>> + Send>>;
 
-/// Ready when the member stops.
-type Stopped = Pin<Box<dyn Future<Output = ()> + Send>>;
+/// Ready when the member stops serving.
+type Stopped = Pin<Box<dyn Future<Output = Status> + Send>>;
 
 /// The body of a response.
 pub enum ReplyBody {
@@ -51,7 +50,7 @@ pub enum ReplyBody {
         ended: bool,
         /// Records the call when it ends.
         record: Option<CallRecord>,
-        /// Ready when the member stops.
+        /// Ready when the member stops serving.
         stopped: Stopped,
         /// The end of the client's timeout.
         deadline: Option<Pin<Box<Sleep>>>,
@@ -100,7 +99,13 @@ impl Body for ReplyBody {
                 ended,
                 unsent,
             } => Poll::Ready(Some(Ok(match pieces.pop_front() {
-                Some(piece) => Frame::data(Pieces::part_of(unsent.as_ref(), piece)),
+                Some(piece) if pieces.is_empty() => {
+                    Frame::data(Pieces::part_of(unsent.as_ref(), piece))
+                }
+                Some(piece) => {
+                    let part = unsent.as_ref().map(|whole| whole.split_off(piece.len()));
+                    Frame::data(Pieces::part_of(part.as_ref(), piece))
+                }
                 None => {
                     *ended = true;
                     Frame::trailers(ok_trailers())
@@ -181,8 +186,10 @@ fn poll_stream(
     cx: &mut Context<'_>,
 ) -> Poll<Option<Result<Pieces, Status>>> {
     let polled = source.as_mut().poll_next(cx);
-    if polled.is_pending() && stopped.as_mut().poll(cx).is_ready() {
-        return Poll::Ready(Some(Err(status::of(ApiError::Stopped))));
+    if polled.is_pending()
+        && let Poll::Ready(status) = stopped.as_mut().poll(cx)
+    {
+        return Poll::Ready(Some(Err(status)));
     }
     polled
 }
@@ -234,7 +241,7 @@ pub(crate) fn encoded_message(
 /// Responds with a stream of messages, which ends at the latest when `stopped` is ready.
 pub(crate) fn stream(
     source: impl Stream<Item = Result<Pieces, Status>> + Send + 'static,
-    stopped: impl Future<Output = ()> + Send + 'static,
+    stopped: impl Future<Output = Status> + Send + 'static,
 ) -> Response<ReplyBody> {
     grpc_response(ReplyBody::Stream {
         source: Box::pin(source),

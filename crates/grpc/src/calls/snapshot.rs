@@ -30,6 +30,7 @@ use super::pieces::Pieces;
 use super::reply::{self, ReplyBody};
 use super::status::{of, of_read};
 use ferrod_engine::Engine;
+use ferrod_engine::internal::Availability;
 
 /// Number of messages, of 32 KiB each, that are sent together. Each frame may wake the reading
 /// thread and the connection's thread, which is expensive in a virtual machine.
@@ -49,8 +50,13 @@ pub(super) async fn snapshot(
     let engine = call.worker.engine.clone();
     let services = &call.worker.services;
     services.held_calls.check_backup(&engine.node.status())?;
+    let can_write = match engine.availability() {
+        Availability::LeftBehind | Availability::Stalled => false,
+        Availability::Starting => !engine.is_disk_full(),
+        _ => true,
+    };
     // A backup is needed most when the cluster is unwell, so an older one is better than none.
-    if !catch_up(&engine).await {
+    if !can_write || !catch_up(&engine).await {
         tracing::warn!(
             "could not catch up with a leader; the database snapshot may lack the latest writes"
         );
@@ -58,7 +64,7 @@ pub(super) async fn snapshot(
     let permit = services.backup_permits.clone().acquire_owned().await;
     let permit = permit.map_err(|_| of(ApiError::Stopped))?;
     // A backup contains what is in the database.
-    if !flush_applied(&engine.views, engine.limits.request_timeout).await {
+    if can_write && !flush_applied(&engine.views, engine.limits.request_timeout).await {
         return Err(of(ApiError::Timeout));
     }
     let sends_backup = call.limits.sends_backup.clone();
@@ -81,7 +87,7 @@ pub(super) async fn snapshot(
         ended: false,
         sends_backup,
     };
-    Ok(reply::stream(frames, call.worker.stopped()))
+    Ok(reply::stream(frames, call.end_of_stream()))
 }
 
 /// Waits until all acknowledged writes are applied here. Returns whether they are.

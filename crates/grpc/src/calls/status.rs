@@ -116,7 +116,7 @@ fn refused(error: &(dyn std::error::Error + 'static)) -> Status {
     Status::internal(text)
 }
 
-/// The status for all requests to a recovering member. Another member may be able to answer.
+/// The status of a recovering member. Another member may be able to answer.
 pub(crate) fn recovering(reason: &str) -> Status {
     Status::unavailable(format!(
         "etcdserver: this member is recovering from its peers: {reason}"

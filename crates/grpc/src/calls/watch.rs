@@ -46,7 +46,7 @@ const RUN_BYTES: usize = 64 << 10;
 const SHARED_BYTES_MIN: usize = 1 << 10;
 
 pub(super) async fn watch(call: Call, body: RequestBody) -> Result<Response<ReplyBody>, Status> {
-    let requests = call.messages(body);
+    let (requests, stopped) = (call.messages(body), call.end_of_stream());
     let Call {
         worker,
         limits,
@@ -59,7 +59,6 @@ pub(super) async fn watch(call: Call, body: RequestBody) -> Result<Response<Repl
     let leader = options
         .has_leader
         .then(|| LeaderCheck::new(worker.engine.election_timeout));
-    let stopped = worker.stopped();
     let watch = WatchStream {
         requests: Some(requests),
         progress: interval(progress),

@@ -19,7 +19,6 @@ use super::propose::{LogRequest, mismatched};
 use super::reply::{self, ReplyBody};
 use super::status;
 use crate::limits::read_kind::ReadKind;
-use crate::limits::unsent::Headroom;
 
 /// A write waits no longer for its rows to be fetched.
 const FETCH_TIMEOUT: Duration = Duration::from_millis(250);
@@ -35,10 +34,6 @@ impl Call {
         request: Q,
     ) -> Result<Response<ReplyBody>, Status> {
         let (engine, unsent) = (&self.worker.engine, &self.limits.unsent_of_writes);
-        if !unsent.has_room(Headroom::Much) {
-            // This is rare, and the future of each transaction would need space for it.
-            Box::pin(unsent.room(Headroom::Much)).await;
-        }
         let rows: Arc<dyn ResponseMeter> = Arc::new(unsent.begin());
         let proposed = self.propose_metered(request.into_request(), Some(&rows));
         let answer = proposed.await?;
@@ -79,8 +74,8 @@ impl Call {
     }
 
     /// Brings the rows that a write will read into memory. Then only this call waits for the disk,
-    /// and not all later writes behind the thread that applies it.
-    pub(super) async fn fetch_rows(&self, request: TxnRequest) {
+    /// and not all later writes behind the thread that applies it. Returns their size, unless they are many.
+    pub(super) async fn fetch_rows(&self, request: TxnRequest) -> Option<usize> {
         let engine = &self.worker.engine;
         let is_allowed = {
             let cluster = engine.cluster.load();
@@ -88,12 +83,15 @@ impl Call {
             authorize::txn(&user, &engine.leases.read(), &request).is_ok()
         };
         if !is_allowed {
-            return;
+            return None;
         }
-        let fetch = move |reader: &mut Reader| trial::fetch_rows(reader, &request);
+        let fetch = move |reader: &mut Reader| trial::response_bytes(reader, &request);
         let fetching = self.look_up(ReadKind::Fetch, fetch);
         // The write reads by itself what is missing then.
-        let _left_out = tokio::time::timeout(FETCH_TIMEOUT, fetching).await;
+        tokio::time::timeout(FETCH_TIMEOUT, fetching)
+            .await
+            .ok()?
+            .ok()
     }
 
     /// As [`Call::fetch_rows`], for a write that is no transaction.

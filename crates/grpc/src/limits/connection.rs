@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use crate::limits::unfinished::{UnfinishedOfConnection, UnfinishedRequests};
 use crate::limits::unsent::{
@@ -59,6 +59,8 @@ pub struct ConnectionLimits {
     pub(crate) inflated_bytes: SharedPermits,
     /// Whether the connection sends a backup, and must let others run in between.
     pub sends_backup: Arc<AtomicBool>,
+    /// Notified when a gRPC client is sent on to another member.
+    pub sent_on: Notify,
 }
 
 /// How large a response to a read may be, given what clients have not read of earlier ones.
@@ -149,8 +151,10 @@ impl MemberLimits {
 
 impl ConnectionLimits {
     pub(crate) fn new(remote: Option<SocketAddr>, member: &MemberLimits) -> ConnectionLimits {
-        let [unsent, unsent_of_writes, unsent_of_others] =
-            member.unsent.each_ref().map(UnsentResponses::new);
+        let [unsent, unsent_of_writes, unsent_of_others] = member
+            .unsent
+            .each_ref()
+            .map(|all| UnsentResponses::new(all, remote.map(|it| it.ip())));
         let permits = |of_connection, of_member: &Arc<Semaphore>| SharedPermits {
             of_connection: Arc::new(Semaphore::new(of_connection)),
             of_member: of_member.clone(),
@@ -168,6 +172,14 @@ impl ConnectionLimits {
             lease_lists: permits(1, &member.lease_lists),
             inflated_bytes: permits(INFLATED_BYTES_MAX, &member.inflated_bytes),
             sends_backup: Arc::default(),
+            sent_on: Notify::new(),
+        }
+    }
+
+    /// Lets the responses count for a user, and not for the address.
+    pub(crate) fn name_caller(&self, name: &str) {
+        for account in [&self.unsent, &self.unsent_of_writes, &self.unsent_of_others] {
+            account.name_caller(name);
         }
     }
 

@@ -51,7 +51,7 @@ mod tests {
     fn long_messages_of_all_connections_share_a_budget() {
         let member = UnsentOfMember::new(Some(128 << 20));
         let cx = &mut Context::from_waker(std::task::Waker::noop());
-        let mut rooms = [(); 4].map(|()| CopyRoom::new(UnsentResponses::new(&member)));
+        let mut rooms = [(); 4].map(|()| CopyRoom::new(UnsentResponses::new(&member, None)));
         let reserved = rooms
             .each_mut()
             .map(|room| room.poll_reserve(cx, 3 << 20).is_ready());

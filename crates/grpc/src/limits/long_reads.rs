@@ -105,7 +105,7 @@ impl LongReads {
     ) -> Result<(Turn, ResponseRoom), RequestError> {
         loop {
             if kind.room(call.limits()) < needed {
-                call.limits().wait_for_room(needed).await;
+                call.wait_for_room(needed).await;
             }
             let turn = call.turn(&self.queues[lane as usize], kind).await?;
             // The reads before this one may have taken the room.

@@ -32,6 +32,11 @@ pub(crate) trait ReadingCall: Clone + Send + Sync + 'static {
     /// The limits of its connection.
     fn limits(&self) -> &ConnectionLimits;
 
+    /// Waits until clients have read enough for so much room.
+    fn wait_for_room(&self, room: ResponseRoom) -> impl Future<Output = ()> + Send {
+        self.limits().wait_for_room(room)
+    }
+
     /// Waits for a turn of its flow.
     fn turn(
         &self,

@@ -6,15 +6,16 @@ use std::time::Duration;
 use ferrod_engine::Engine;
 use ferrod_metrics::Histogram;
 use ferrod_proto::{ApiError, Code};
-use ferrod_queue::{Evicted, Flow, Queue, Queues, Turn, Waiting};
+use ferrod_queue::{Evicted, Flow, Queue, Turn, Waiting};
 use ferrod_requests::RequestError;
+use tokio::time::timeout;
 
 use crate::callers::{Callers, Cost, octets};
 
 /// Limit of the memory of the requests in all queues.
-const QUEUED_BYTES_MAX: u64 = 256 << 20;
-/// They may also take only one of so many parts of the memory.
-const MEMORY_PARTS: u64 = 8;
+const QUEUED_BYTES_MAX: u64 = 512 << 20;
+/// They may also take only one of so many parts of the memory. etcd needs over five times the size of a burst.
+const MEMORY_PARTS: u64 = 5;
 /// The memory of a waiting call, without its headers and its message.
 pub(crate) const CALL_BYTES: u64 = 4 << 10;
 
@@ -40,13 +41,6 @@ pub(crate) struct WaitTimer<'c> {
     since: Duration,
 }
 
-/// Why a request gets no turn.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum NoTurn {
-    Deadline,
-    QueueFull,
-}
-
 impl<'c> TurnRequest<'c> {
     /// For a request that has begun to respond.
     pub(crate) fn never_refused(self) -> TurnRequest<'c> {
@@ -60,15 +54,14 @@ impl<'c> TurnRequest<'c> {
     /// Waits for one permit of a queue for lists.
     ///
     /// # Errors
-    /// `too many requests`.
+    /// As [`TurnRequest::wait`].
     pub(crate) async fn list_turn(&self, queue: &Queue) -> Result<Turn, RequestError> {
         let mut waiting = self.join(queue, 1);
         if let Some(turn) = waiting.take_turn() {
             return Ok(turn);
         }
         let _timer = self.time_wait(&self.engine.metrics.queue.list_wait_seconds);
-        let turn = self.wait_until(&mut waiting, self.halfway()).await;
-        turn.map_err(|reason| self.refuse(reason))
+        self.wait(waiting, || self.join(queue, 1)).await
     }
 
     pub(crate) fn join(&self, queue: &Queue, size: u64) -> Waiting {
@@ -85,34 +78,40 @@ impl<'c> TurnRequest<'c> {
         }
     }
 
-    /// When a wait that begins now must end, so that as much time is left to execute the request.
-    pub(crate) fn halfway(&self) -> Option<Duration> {
-        Some((self.engine.clock.now() + self.deadline?) / 2)
-    }
-
-    /// After [`NoTurn::Deadline`] the request still has its place.
-    pub(crate) async fn wait_until(
+    /// Waits in a queue that the request has joined.
+    ///
+    /// # Errors
+    /// `context deadline exceeded`; `too many requests` if the queues are full.
+    pub(crate) async fn wait(
         &self,
-        waiting: &mut Waiting,
-        until: Option<Duration>,
-    ) -> Result<Turn, NoTurn> {
-        let turn = match until.map(|until| until.saturating_sub(self.engine.clock.now())) {
-            Some(left) => tokio::time::timeout(left, waiting).await,
-            None => Ok(waiting.await),
+        waiting: Waiting,
+        rejoin: impl FnOnce() -> Waiting,
+    ) -> Result<Turn, RequestError> {
+        let Some(left) = self.time_left() else {
+            return waiting.await.map_err(|Evicted| self.evicted());
         };
-        let turn = turn.map_err(|_| NoTurn::Deadline)?;
-        turn.map_err(|Evicted| NoTurn::QueueFull)
+        let mut turn = timeout(left - left / 3, waiting).await;
+        if turn.is_err() {
+            // Under a lasting overload, each request would get its turn just too late. So this one lets those
+            // pass that have more time.
+            turn = timeout(self.time_left().unwrap_or_default(), rejoin()).await;
+        }
+        let Ok(turn) = turn else {
+            self.engine.metrics.queue.refused_at_deadline.inc();
+            return Err(RequestError::Deadline);
+        };
+        turn.map_err(|Evicted| self.evicted())
     }
 
-    /// Counts a refusal, and returns its error.
-    pub(crate) fn refuse(&self, reason: NoTurn) -> RequestError {
-        let metrics = &self.engine.metrics.queue;
-        match reason {
-            NoTurn::Deadline => metrics.refused_at_deadline.inc(),
-            NoTurn::QueueFull => metrics.refused_when_full.inc(),
-        }
+    /// Counts an eviction, and returns its error.
+    pub(crate) fn evicted(&self) -> RequestError {
+        self.engine.metrics.queue.refused_when_full.inc();
         // etcd defines this code for the error, although it sends it as `Unknown`.
         RequestError::peer(Code::ResourceExhausted, ApiError::TooManyRequests.text())
+    }
+
+    pub(crate) fn time_left(&self) -> Option<Duration> {
+        Some(self.deadline?.saturating_sub(self.engine.clock.now()))
     }
 }
 
@@ -131,10 +130,10 @@ impl Drop for WaitTimer<'_> {
     }
 }
 
-/// The queues of a member that may use so many bytes of memory.
-pub(crate) fn queues(memory: Option<u64>) -> Queues {
+/// The limit of the queues of a member that may use so many bytes of memory.
+pub(crate) fn queued_bytes_max(memory: Option<u64>) -> u64 {
     let part = memory.map_or(u64::MAX, |bytes| bytes / MEMORY_PARTS);
-    Queues::new(part.min(QUEUED_BYTES_MAX))
+    part.min(QUEUED_BYTES_MAX)
 }
 
 /// A caller with a name is the same from each address.

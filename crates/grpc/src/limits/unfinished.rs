@@ -24,7 +24,7 @@ const CONNECTION_BYTES_MAX: usize = 256 << 20;
 /// Limit for all connections together, for each runtime.
 const BYTES_MAX: usize = 2 * CONNECTION_BYTES_MAX;
 /// They may also take only one of so many parts of the memory.
-const MEMORY_PARTS: u64 = 4;
+const MEMORY_PARTS: u64 = 5;
 /// What a request needs in addition to the bytes that have arrived.
 const REQUEST_BYTES: usize = 8 << 10;
 

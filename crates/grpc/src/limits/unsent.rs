@@ -4,20 +4,25 @@
 //! So a connection with too many such bytes must read some of them before it gets further responses.
 //!
 //! The member has a limit for all connections together. Each counts towards it with at most its own
-//! limit, so that a single huge response holds up no other client. While that limit is exceeded, large
-//! responses wait, and connections that hardly read are closed to make room for them.
+//! limit, so that a single huge response holds up no other client. While that limit is exceeded, the large
+//! responses of callers above their share wait, and connections that hardly read are closed to make room.
 //!
 //! There are three accounts of each kind, so that a client which is receiving a long list still gets
 //! its events and the responses to its writes. The rows that writes return are read when the entry is
-//! applied, which cannot wait, so a write loses its response if there is no room then.
+//! applied, which cannot wait, so a write waits for room before it is proposed.
 
+use std::collections::HashMap;
+use std::net::IpAddr;
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicIsize, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use ferrod_replica::ResponseMeter;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
+
+use crate::callers::octets;
 
 /// Limit of an account of one connection, unless the member has little memory.
 const BYTES_MAX: usize = 64 << 20;
@@ -51,6 +56,9 @@ pub(crate) struct UnsentOfMember {
     /// Two threads may change it in another order than the account of a connection, so it can be
     /// negative for a moment.
     bytes: AtomicIsize,
+    /// The same if each caller counts as one connection.
+    of_callers: AtomicIsize,
+    callers: Mutex<HashMap<Vec<u8>, Weak<AtomicIsize>>>,
     has_room_again: Notify,
 }
 
@@ -58,6 +66,9 @@ pub(crate) struct UnsentOfMember {
 #[derive(Debug)]
 pub struct UnsentResponses {
     of_member: Arc<UnsentOfMember>,
+    /// That of its first user, or else of its address.
+    of_caller: OnceLock<Arc<AtomicIsize>>,
+    address: Option<IpAddr>,
     bytes: AtomicUsize,
     /// All bytes that were sent so far. It may wrap around.
     sent_bytes: AtomicUsize,
@@ -126,6 +137,8 @@ impl UnsentOfMember {
             waiting: AtomicUsize::new(0),
             starved: AtomicUsize::new(0),
             bytes: AtomicIsize::new(0),
+            of_callers: AtomicIsize::new(0),
+            callers: Mutex::default(),
             has_room_again: Notify::new(),
         })
     }
@@ -139,18 +152,50 @@ impl UnsentOfMember {
         self.bytes.load(Ordering::Relaxed) > self.bytes_max
     }
 
+    /// A caller with no more need not wait for one or two others.
+    fn share(&self) -> isize {
+        self.bytes_max / 4
+    }
+
     /// The limit for idle connections, of which there may be any number.
     fn ceiling(&self) -> isize {
         self.bytes_max.saturating_add(self.bytes_max / 2)
     }
 
+    /// The same for callers within their share.
+    fn bytes_at_most(&self) -> isize {
+        self.ceiling().saturating_add(self.bytes_max)
+    }
+
+    fn caller(&self, name: &[u8]) -> Arc<AtomicIsize> {
+        let mut callers = self.callers.lock();
+        if callers.len() == callers.capacity() {
+            callers.retain(|_, account| account.strong_count() > 0);
+        }
+        let known = callers.entry(name.to_vec()).or_default();
+        let account = known.upgrade().unwrap_or_default();
+        *known = Arc::downgrade(&account);
+        account
+    }
+
     /// Notes that the account of a connection has changed.
-    fn change(&self, before: usize, after: usize) {
-        let share = |bytes: usize| bytes.min(self.connection_bytes_max).cast_signed();
-        let change = share(after) - share(before);
-        let total = self.bytes.fetch_add(change, Ordering::Relaxed);
-        let freed = total + change..total;
-        if freed.contains(&self.bytes_max) || freed.contains(&self.ceiling()) {
+    fn change(&self, caller: &AtomicIsize, before: usize, after: usize) {
+        let max = self.connection_bytes_max.cast_signed();
+        let add = |account: &AtomicIsize, [before, after]: [isize; 2]| {
+            let change = after.min(max) - before.min(max);
+            let total = account.fetch_add(change, Ordering::Relaxed);
+            [total, total + change]
+        };
+        let of_connection = [before, after].map(usize::cast_signed);
+        let (of_all, of_caller) = (add(&self.bytes, of_connection), add(caller, of_connection));
+        let of_callers = add(&self.of_callers, of_caller);
+        let falls_to = |[before, after]: [isize; 2], limits: &[isize]| {
+            limits.iter().any(|limit| (after..before).contains(limit))
+        };
+        if falls_to(of_caller, &[self.share()])
+            || falls_to(of_all, &[self.bytes_max, self.ceiling()])
+            || falls_to(of_callers, &[self.bytes_max, self.bytes_at_most()])
+        {
             self.has_room_again.notify_waiters();
         }
     }
@@ -158,14 +203,30 @@ impl UnsentOfMember {
 
 impl UnsentResponses {
     /// The account of a new connection.
-    pub(crate) fn new(of_member: &Arc<UnsentOfMember>) -> Arc<UnsentResponses> {
+    pub(crate) fn new(
+        of_member: &Arc<UnsentOfMember>,
+        address: Option<IpAddr>,
+    ) -> Arc<UnsentResponses> {
         Arc::new(UnsentResponses {
             of_member: of_member.clone(),
+            of_caller: OnceLock::new(),
+            address,
             bytes: AtomicUsize::new(0),
             sent_bytes: AtomicUsize::new(0),
             has_shrunk: Notify::new(),
             is_not_idle: Notify::new(),
         })
+    }
+
+    /// Lets the connection count for this user, unless it counts for a caller already.
+    pub(crate) fn name_caller(&self, name: &str) {
+        self.of_caller
+            .get_or_init(|| self.of_member.caller(name.as_bytes()));
+    }
+
+    fn caller(&self) -> &AtomicIsize {
+        self.of_caller
+            .get_or_init(|| self.of_member.caller(&octets(self.address)))
     }
 
     /// Waits until clients have read enough of earlier responses.
@@ -187,16 +248,19 @@ impl UnsentResponses {
 
     /// Whether the client may get another response.
     pub(crate) fn has_room(&self, room: Headroom) -> bool {
-        let bytes = self.bytes();
-        let is_exempt = bytes < IDLE_BYTES_MAX
-            && match room {
-                Headroom::Little => true,
-                Headroom::OneValue => {
-                    self.of_member.bytes.load(Ordering::Relaxed) <= self.of_member.ceiling()
-                }
-                Headroom::Much => false,
-            };
-        is_exempt || bytes < self.of_member.connection_bytes_max && !self.of_member.is_exceeded()
+        let (bytes, member) = (self.bytes(), &self.of_member);
+        let (of_all_max, of_callers_max) = match room {
+            Headroom::Little if bytes < IDLE_BYTES_MAX => return true,
+            Headroom::OneValue if bytes < IDLE_BYTES_MAX => {
+                (member.ceiling(), member.bytes_at_most())
+            }
+            _ => (member.bytes_max, member.bytes_max),
+        };
+        let fits = |account: &AtomicIsize, max| account.load(Ordering::Relaxed) <= max;
+        let is_within_share =
+            || fits(self.caller(), member.share()) && fits(&member.of_callers, of_callers_max);
+        bytes < member.connection_bytes_max
+            && (fits(&member.bytes, of_all_max) || is_within_share())
     }
 
     /// Waits until the connection must be closed, because the member needs the room of responses
@@ -248,10 +312,22 @@ impl UnsentResponse {
         self.of.sent_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
+    /// Takes out a buffer of the response, which stops counting as soon as it is sent.
+    pub(crate) fn split_off(&self, bytes: usize) -> Arc<UnsentResponse> {
+        let bytes = bytes.min(self.bytes.load(Ordering::Relaxed));
+        self.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        Arc::new(UnsentResponse {
+            of: self.of.clone(),
+            bytes: bytes.into(),
+        })
+    }
+
     fn grow(&self, bytes: usize) {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
         let before = self.of.bytes.fetch_add(bytes, Ordering::Relaxed);
-        self.of.of_member.change(before, before + bytes);
+        self.of
+            .of_member
+            .change(self.of.caller(), before, before + bytes);
         if before < IDLE_BYTES_MAX && before + bytes >= IDLE_BYTES_MAX {
             self.of.is_not_idle.notify_one();
         }
@@ -259,8 +335,14 @@ impl UnsentResponse {
 }
 
 impl ResponseMeter for UnsentResponse {
+    /// There was room when the write was proposed. This only saves the member if the rows of many
+    /// writes have grown since.
     fn has_room(&self) -> bool {
-        self.of.has_room(Headroom::Much)
+        let (account, member) = (&self.of, &self.of.of_member);
+        let beyond_own_limit = account.bytes().saturating_sub(member.connection_bytes_max);
+        member.bytes.load(Ordering::Relaxed) + beyond_own_limit.cast_signed()
+            <= member.bytes_at_most()
+            || account.has_room(Headroom::Much)
     }
 
     fn add(&self, bytes: usize) {
@@ -275,8 +357,16 @@ impl Drop for UnsentResponse {
         let bytes = *self.bytes.get_mut();
         if bytes > 0 {
             let before = self.of.bytes.fetch_sub(bytes, Ordering::Relaxed);
-            self.of.of_member.change(before, before - bytes);
-            self.of.has_shrunk.notify_waiters();
+            self.of
+                .of_member
+                .change(self.of.caller(), before, before - bytes);
+            let limits = [IDLE_BYTES_MAX, self.of.of_member.connection_bytes_max];
+            if limits
+                .iter()
+                .any(|limit| before >= *limit && before - bytes < *limit)
+            {
+                self.of.has_shrunk.notify_waiters();
+            }
         }
     }
 }

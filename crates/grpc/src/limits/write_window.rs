@@ -6,6 +6,7 @@
 //! keep their order: once a later one is applied, the abandoned ones are applied or gone.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ferrod_engine::Engine;
@@ -17,7 +18,8 @@ use ferrod_requests::RequestError;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::turns::{NoTurn, TurnRequest};
+use super::turns::TurnRequest;
+use super::window_size::{SAMPLE_INTERVAL, WindowSize};
 use super::write_cost::WriteCost;
 
 /// One of so many parts of the window is kept for flows that write little. A batch is applied as a
@@ -27,6 +29,11 @@ const RESERVE_PARTS: u64 = 16;
 /// The room for writes, and the queue before it.
 pub(crate) struct WriteWindow {
     queue: Queue,
+    /// A queue whose only turn is taken. It counts the writes that wait for something else first.
+    parked: (Queue, Option<Turn>),
+    size: Mutex<WindowSize>,
+    /// The number of the last interval in which a write was timed.
+    sampled: AtomicU64,
     /// The turns of proposals whose outcome is unknown.
     abandoned: Mutex<Vec<Turn>>,
     /// Notified when a write may be waiting for their room.
@@ -40,10 +47,15 @@ pub(crate) struct WriteTurn<'w> {
 }
 
 impl WriteWindow {
-    pub(crate) fn new(queues: &Queues, bytes_max: Option<u64>) -> WriteWindow {
-        let bytes = bytes_max.unwrap_or(u64::MAX);
+    /// With `bytes_max`, the window may grow up to that.
+    pub(crate) fn new(queues: &Queues, bytes: u64, bytes_max: Option<u64>) -> WriteWindow {
+        let capacity = Capacity::of(bytes).with_reserve(bytes / RESERVE_PARTS);
+        let parked = queues.add(Capacity::of(1));
         WriteWindow {
-            queue: queues.add(Capacity::of(bytes).with_reserve(bytes / RESERVE_PARTS)),
+            parked: (parked.clone(), parked.try_turn(1)),
+            queue: queues.add(capacity.overshooting()),
+            size: Mutex::new(WindowSize::new(bytes, bytes_max)),
+            sampled: AtomicU64::new(0),
             abandoned: Mutex::default(),
             room_is_needed: Notify::new(),
         }
@@ -62,21 +74,42 @@ impl WriteWindow {
         Some(self.hold(self.queue.try_turn(cost.size)?))
     }
 
-    /// Waits for the turn of a write that must be applied by `deadline`.
+    /// Whether a write that has found room at this time should be timed.
+    pub(crate) fn wants_sample(&self, now: Duration) -> bool {
+        let interval = 1 + now.as_secs() / SAMPLE_INTERVAL.as_secs();
+        self.sampled.load(Ordering::Relaxed) < interval
+            && self.sampled.fetch_max(interval, Ordering::Relaxed) < interval
+    }
+
+    /// The room that is taken.
+    pub(crate) fn used(&self) -> u64 {
+        self.queue.used()
+    }
+
+    /// Adapts the size to the latency of a write, which had so many bytes `ahead`. `queued` is its cost if it had to wait.
+    pub(crate) fn note_latency(&self, latency: Duration, ahead: u64, queued: Option<WriteCost>) {
+        let mut size = self.size.lock();
+        match queued {
+            Some(cost) => size.note_queued(cost, latency),
+            None => size.note_sample(latency, ahead),
+        }
+        self.queue.resize(size.bytes);
+    }
+
+    /// Waits for the turn of a write.
     ///
     /// # Errors
-    /// `too many requests`. While the cluster is failing over, a timeout at the deadline instead, or
-    /// `no leader` if the queues are full: those make clients try another member.
+    /// `request timed out` at its deadline. `too many requests` if the queues are full, or `no leader`
+    /// if that is why, which makes clients try another member.
     pub(crate) async fn turn(
         &self,
         mut request: TurnRequest<'_>,
         cost: WriteCost,
-        deadline: Duration,
     ) -> Result<WriteTurn<'_>, RequestError> {
         request.bytes += cost.decoded_bytes;
-        request.deadline = Some(deadline);
         let prefix = cost.flow.map_or(request.prefix, str::as_bytes);
-        let mut waiting = TurnRequest { prefix, ..request }.join(&self.queue, cost.size);
+        let join = || TurnRequest { prefix, ..request }.join(&self.queue, cost.size);
+        let mut waiting = join();
         if let Some(turn) = waiting.take_turn() {
             return Ok(self.hold(turn));
         }
@@ -85,22 +118,30 @@ impl WriteWindow {
         }
         let engine = request.engine;
         let _timer = request.time_wait(&engine.metrics.queue.write_wait_seconds);
-        let (began, before) = (engine.clock.now(), engine.node.status().soft);
-        let leader = || engine.node.status().soft.leader.known();
-        let timeout = || engine.timeout_with_cause(began, before.term);
-        let has_kept_leader =
-            || before.leader.known().and(leader()).is_some() && timeout() == ApiError::Timeout;
-
-        let mut turn = request.wait_until(&mut waiting, request.halfway()).await;
-        let is_failover = matches!(turn, Err(NoTurn::Deadline)) && !has_kept_leader();
-        if is_failover {
-            turn = request.wait_until(&mut waiting, Some(deadline)).await;
-        }
-        match turn {
+        let (began, term) = (engine.clock.now(), engine.node.status().soft.term);
+        match request.wait(waiting, join).await {
             Ok(turn) => Ok(self.hold(turn)),
-            Err(NoTurn::Deadline) if is_failover => Err(timeout().into()),
-            Err(NoTurn::QueueFull) if leader().is_none() => Err(ApiError::NoLeader.into()),
-            Err(reason) => Err(request.refuse(reason)),
+            Err(RequestError::Deadline) => Err(engine.timeout_with_cause(began, term).into()),
+            Err(_) if engine.node.status().soft.leader.known().is_none() => {
+                Err(ApiError::NoLeader.into())
+            }
+            Err(refused) => Err(refused),
+        }
+    }
+
+    /// Waits for something other than a turn, with the request counted as queued.
+    ///
+    /// # Errors
+    /// `too many requests` if the queues are full.
+    pub(crate) async fn park<T>(
+        &self,
+        request: TurnRequest<'_>,
+        until: impl Future<Output = T>,
+    ) -> Result<T, RequestError> {
+        tokio::select! {
+            biased;
+            ready = until => Ok(ready),
+            Err(_) = async { request.join(&self.parked.0, 1).await } => Err(request.evicted()),
         }
     }
 

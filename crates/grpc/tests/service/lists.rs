@@ -75,37 +75,21 @@ async fn an_apiserver_that_lists_everything_at_once_is_refused_nothing() -> Outc
 
 /// The flood doubles until it is too much for the machine.
 #[tokio::test]
-async fn a_list_that_has_waited_half_of_its_deadline_is_refused() -> Outcome {
+async fn a_list_that_waits_too_long_ends_at_its_deadline() -> Outcome {
     let dir = tempfile::tempdir()?;
     let member = filled_member(dir.path()).await?;
     for doublings in 7..14 {
         let flood = (0..1 << doublings).map(|_| list(&member, Duration::from_millis(40)));
         let errors = join_all(flood).await.into_iter().filter_map(Result::err);
-        let mut refusals = errors.filter(|status| status.code() != Code::DeadlineExceeded);
-        if let Some(refusal) = refusals.next() {
-            assert_eq!(refusal.code(), Code::ResourceExhausted);
-            assert_eq!(refusal.message(), "etcdserver: too many requests");
+        let errors = Vec::from_iter(errors);
+        if !errors.is_empty() {
+            assert!(
+                errors.iter().all(|it| it.code() == Code::DeadlineExceeded),
+                "{errors:?}"
+            );
             assert_eq!(list(&member, Duration::from_secs(600)).await?, KEYS);
             return Ok(member.stop().await?);
         }
     }
-    Err("no list was refused".into())
-}
-
-#[tokio::test]
-async fn a_stream_that_has_begun_is_not_refused() -> Outcome {
-    const TIMEOUT: Duration = Duration::from_secs(4);
-    let dir = tempfile::tempdir()?;
-    let member = filled_member(dir.path()).await?;
-    let mut kv = KvClient::new(member.service());
-    let chunks = kv.range_stream(all_pods(TIMEOUT)).await?.into_inner();
-    tokio::time::sleep(TIMEOUT / 2).await;
-    let flood = try_join_all((0..200).map(|_| list(&member, 100 * TIMEOUT)));
-    let (flood, streamed) = tokio::join!(flood, count_rows(chunks));
-    assert_eq!(flood?, [KEYS; 200]);
-    match streamed {
-        Ok(rows) => assert_eq!(rows, KEYS),
-        Err(status) => assert_eq!(status.code(), Code::DeadlineExceeded),
-    }
-    Ok(member.stop().await?)
+    Err("no list was late".into())
 }

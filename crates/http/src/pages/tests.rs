@@ -235,10 +235,7 @@ fn health_shows_the_first_problem() {
         ..healthy.clone()
     };
     assert_eq!(get(stuck.clone(), "/health"), bad("DISK: the disk is full"));
-    assert_eq!(
-        get(stuck.clone(), "/health?serializable=true"),
-        bad("DISK: the disk is full")
-    );
+    assert_eq!(get(stuck.clone(), "/health?serializable=true"), good);
     assert_eq!(get(stuck, "/health?exclude=NOSPACE"), good);
 
     let doubted = Member {
@@ -256,6 +253,7 @@ fn health_shows_the_first_problem() {
         "{page}"
     );
     // A member that recovers must be left alone.
+    assert_eq!(get(doubted.clone(), "/health?serializable=true"), good);
     assert_eq!(get(doubted, "/livez").0, 200);
 
     let lonely = Member {

@@ -81,6 +81,11 @@ impl Core {
             self.campaigns += 1;
         }
         self.raft.tick();
+        // A voter forgets a silent leader by campaigning. The clients of a learner must be told too.
+        let raft = &mut self.raft.raft;
+        if !raft.promotable() && raft.state == StateRole::Follower && raft.pass_election_timeout() {
+            raft.leader_id = raft::INVALID_ID;
+        }
     }
 
     /// Shortens the election timeout by this many ticks, if no leader is known.

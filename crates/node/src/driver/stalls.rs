@@ -23,6 +23,9 @@ const ROOM_PERIOD: Duration = Duration::from_millis(500);
 pub(super) struct Stalls {
     /// The beginning of the current write.
     writing_since: Option<Duration>,
+    /// The time since which there are entries after `committed`.
+    committing_since: Option<Duration>,
+    committed: LogIndex,
     /// The time since which there are committed entries, but none was begun or applied.
     applying_since: Option<Duration>,
     /// The same, while the state machine has not used the processor either.
@@ -52,6 +55,19 @@ impl Stalls {
     /// The duration of the current write so far.
     pub(super) fn writing(&mut self, now: Duration, is_writing: bool) -> Duration {
         duration_of(&mut self.writing_since, now, is_writing)
+    }
+
+    /// For how long entries have waited while none was committed.
+    pub(super) fn committing(
+        &mut self,
+        now: Duration,
+        committed: LogIndex,
+        last: LogIndex,
+    ) -> Duration {
+        if std::mem::replace(&mut self.committed, committed) != committed {
+            self.committing_since = None;
+        }
+        duration_of(&mut self.committing_since, now, committed < last)
     }
 
     /// For how long committed entries have waited while the state machine stood still.

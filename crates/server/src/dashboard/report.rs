@@ -111,6 +111,10 @@ impl Reporter {
             leader: state.soft.leader.known().map(|leader| leader.to_string()),
             trouble: metrics.outage.shown().and_then(trouble),
             is_disk_full: Some(engine.is_disk_full()),
+            spare_bytes: engine
+                .is_disk_full()
+                .then(|| engine.spare_bytes().ok())
+                .flatten(),
             term: state.soft.term.0,
             committed: state.committed.0,
             applied: state.applied.0,

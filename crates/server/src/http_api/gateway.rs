@@ -88,9 +88,9 @@ impl GatewayCall {
         let bytes_max = self.client.request_bytes_max();
         let body = self.client.unfinished().body(body);
         let request = requests::only(self.method, body, bytes_max).await?;
-        let response = self
-            .client
-            .unary_encoded(self.rpc, &self.metadata.headers, request);
+        // Its buffer is as long as the text was.
+        let client = self.client.clone().holding(request.len() / 2);
+        let response = client.unary_encoded(self.rpc, &self.metadata.headers, request);
         let response = within(self.metadata.timeout, response).await?;
         let _while_converted = self.client.count_unsent(response.len());
         let text = convert(self.method.response, response).await?;

@@ -49,9 +49,9 @@ pub(super) async fn v2(
     };
     match body::read(&client, request, bytes_max).await {
         Ok(request) => {
-            // The form is also kept decoded.
+            // The form is also kept decoded, and as the transaction that is tried.
             let form = request.body().len() + request.uri().query().map_or(0, str::len);
-            let client = client.holding(2 * form);
+            let client = client.holding(3 * form);
             let calls = KeyCalls::new(client, state, request.headers()).await;
             let response = ferrod_keys::v2::answer(&calls, statistics, request).await;
             match is_for_members {

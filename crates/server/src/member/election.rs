@@ -62,10 +62,10 @@ pub(super) async fn hasten_first(
     engine.node.skip_ticks(ticks);
 }
 
-/// Waits until this member has no leader although it has had time to find one.
-pub(super) async fn leaderless(engine: &Engine) {
+/// Waits until this member has had time to start, and has no leader or a full disk.
+pub(super) async fn overdue(engine: &Engine) {
     tokio::time::sleep(2 * engine.election_timeout).await;
-    while engine.node.status().soft.leader.known().is_some() {
+    while engine.node.status().soft.leader.known().is_some() && !engine.is_disk_full() {
         tokio::time::sleep(engine.heartbeat_interval).await;
     }
 }

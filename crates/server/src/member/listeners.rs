@@ -23,6 +23,7 @@ use crate::http_api::HttpState;
 use crate::probe::{MemberProbe, Outages};
 use crate::serve::{ConnectionServer, ListenerKind, Runtimes, StartGate, accept_all};
 use ferrod_engine::Engine;
+use ferrod_grpc::internal::CallServices;
 
 /// Limit of connections to each address that only serves metrics and health.
 const METRICS_CONNECTIONS_MAX: usize = 20;
@@ -173,6 +174,7 @@ impl<'m> ClientListeners<'m> {
         config: &'m Config,
         listeners: Listeners,
         engine: &Arc<Engine>,
+        services: Arc<CallServices>,
         state: Arc<HttpState>,
         runtimes: Arc<Runtimes>,
         stopping: watch::Receiver<bool>,
@@ -180,7 +182,7 @@ impl<'m> ClientListeners<'m> {
         let tls = listeners.server_tls();
         let outages = Arc::new(Outages::new(engine.clone()));
         let mut following = JoinSet::new();
-        following.spawn(outages.clone().follow().boxed());
+        following.spawn(outages.clone().follow(services).boxed());
         let probe = MemberProbe::new(engine.clone(), outages.clone(), runtimes.workers(), tls);
         let access = Access::new(&config.web);
         let pages = Pages::new(probe, engine.metrics.clone(), access, config.web.profiles);
@@ -209,7 +211,7 @@ impl<'m> ClientListeners<'m> {
 
     /// Serves clients, unless it does already.
     pub(super) fn open_for_clients(&mut self) {
-        self.outages.note_serving();
+        self.outages.show();
         self.gate.open();
         self.accept_clients();
         self.unannounced.drain(..).for_each(log_serving);
@@ -219,7 +221,6 @@ impl<'m> ClientListeners<'m> {
     pub(super) fn open_for_backups(&mut self) {
         self.gate.open();
         self.accept_clients();
-        tracing::warn!("found no leader; answering only requests for backups until there is one");
     }
 
     /// Accepts connections. Until clients or backups are served, they only get the state of the member.

@@ -9,6 +9,7 @@ use ferrod_config::{Config, Gate};
 use ferrod_peer::PeerThread;
 use ferrod_recovery::internal::{Doubt, MemberCondition, Permission, Purpose};
 use ferrod_recovery::{level_file, unconfirmed};
+use ferrod_replica::internal::autopilot::{Listing, Roster};
 use ferrod_replica::internal::referee::Start;
 use ferrod_replica::{CompletionQueue, WatchStreams};
 use futures_util::FutureExt as _;
@@ -68,6 +69,7 @@ impl<'m> RunningMember<'m> {
         members_count: usize,
     ) -> Result<RunningMember<'m>, Error> {
         let ends = StopEvents::of(host, &opened);
+        opened.engine.set_starting(true);
         let inboxes = opened.take_inboxes();
         let (stop, stopping) = watch::channel(false);
         let runtimes = start_runtimes(&opened, &stopping)?;
@@ -104,6 +106,7 @@ impl<'m> RunningMember<'m> {
             config,
             listeners,
             &opened.engine,
+            opened.services.clone(),
             http,
             runtimes.clone(),
             stopping,
@@ -143,7 +146,8 @@ impl<'m> RunningMember<'m> {
             .archive
             .enabled
             .set(destination.is_some().into());
-        // A recovering or fenced member refuses all requests of clients with the reason.
+        self.opened.services.held_calls.hold();
+        // A recovering or fenced member sends its clients on, and tells an operator why.
         let refuses = engine.recovery.reason().is_some();
         if refuses {
             self.client_listeners.open_for_clients();
@@ -169,14 +173,18 @@ impl<'m> RunningMember<'m> {
         loop {
             tokio::select! {
                 up = &mut coming_up => break up?,
-                () = election::leaderless(engine), if is_silent => {
+                () = election::overdue(engine), if is_silent => {
                     is_silent = false;
-                    self.client_listeners.accept_clients();
+                    match engine.is_disk_full() {
+                        // This start may never end, so its clients must be sent on.
+                        true => self.client_listeners.open_for_backups(),
+                        false => self.client_listeners.accept_clients(),
+                    }
                 }
                 () = &mut stranded, if may_strand => {
                     may_strand = false;
-                    self.opened.services.held_calls.hold();
                     self.client_listeners.open_for_backups();
+                    tracing::warn!("found no leader; answering only requests for backups until there is one");
                 }
                 ended = self.ends.first(&mut self.client_listeners) => return ended,
             }
@@ -201,6 +209,7 @@ impl<'m> RunningMember<'m> {
         let versions = VersionMonitor::new(self.opened.engine.clone(), dialer, self.config);
         self.upkeep
             .spawn(versions.run(self.config.downgrade_check_time).boxed());
+        engine.set_starting(false);
         self.client_listeners.open_for_clients();
         tracing::info!("ready to serve client requests");
         host.ready(self.config, self.runtimes.service(self.stop.subscribe()));
@@ -303,7 +312,31 @@ async fn come_up(
     }
     // This also shows a fence.
     engine.metrics.server.recovering.set(0);
+    wait_for_vote(opened).await;
     Ok(())
+}
+
+/// A learner that fills a vacancy of the members file is ready only when it votes. Otherwise a tool
+/// would go on to the next machine, which may cost the quorum.
+async fn wait_for_vote(opened: &Opened) {
+    let engine = &opened.engine;
+    let is_wanted = || {
+        let has_vacancy =
+            |listing: &Listing| listing.has_vacancy(&Roster::from(&engine.cluster.load().members));
+        engine.is_learner()
+            && opened
+                .services
+                .listing
+                .lock()
+                .as_ref()
+                .is_some_and(has_vacancy)
+    };
+    if is_wanted() {
+        tracing::info!("waiting until the leader has made this member a voter");
+    }
+    while is_wanted() {
+        tokio::time::sleep(engine.heartbeat_interval).await;
+    }
 }
 
 /// The events that stop a member.

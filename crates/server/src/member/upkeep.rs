@@ -4,6 +4,7 @@
 mod auto_compaction;
 mod http_compaction;
 mod leases;
+mod peer_limits;
 mod quotas;
 mod tokens;
 
@@ -78,7 +79,7 @@ pub(super) fn start(
     tasks.spawn(http_compaction::run(engine.clone(), history.clone(), has_retention).boxed());
     tasks.spawn(http_compaction::keep_names(history.clone(), config.member_dir()).boxed());
     tasks.spawn(note_revisions(engine.clone(), services.clone()).boxed());
-    tasks.spawn(quotas::follow_members(engine.clone()).boxed());
+    tasks.spawn(peer_limits::follow(engine.clone()).boxed());
     tasks.spawn(quotas::show_usage(engine.clone()).boxed());
     tasks.spawn(tokens::run(engine.clone()).boxed());
     tasks.spawn(ferrod_backup::run(engine.clone(), config.backups.clone()).boxed());

@@ -3,51 +3,70 @@
 //! They read the state of the member and write nothing, so an idle cluster stays idle.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ferrod_engine::Engine;
+use ferrod_engine::internal::Availability;
+use ferrod_grpc::internal::CallServices;
 use ferrod_metrics::internal::Outage;
 use ferrod_node::{LogIndex, Status};
 use ferrod_proto::etcdserverpb::AlarmType;
 use parking_lot::Mutex;
+use tokio::sync::oneshot;
 
-const INTERVAL: Duration = Duration::from_millis(500);
+const INTERVAL: Duration = Duration::from_millis(100);
 /// Entries that wait for so long, and for as many election timeouts, are stuck.
 const STUCK_SECONDS: u32 = 5;
+/// With a full or stalled disk, a member is behind once a committed entry has waited for so long.
+const BEHIND_AFTER: Duration = Duration::from_millis(800);
 
 /// Finds the outages of a member.
 pub(crate) struct Outages {
     engine: Arc<Engine>,
-    is_serving: AtomicBool,
     unapplied: Mutex<Unapplied>,
 }
 
 impl Outages {
-    /// For a member that does not serve clients yet.
     pub(crate) fn new(engine: Arc<Engine>) -> Outages {
         Outages {
             engine,
-            is_serving: AtomicBool::new(false),
             unapplied: Mutex::default(),
         }
     }
 
-    /// Ends the start.
-    pub(crate) fn note_serving(&self) {
-        self.is_serving.store(true, Ordering::Relaxed);
-        self.show();
-    }
-
-    /// Keeps the metric and the age of waiting entries current. Never returns.
-    pub(crate) async fn follow(self: Arc<Self>) {
+    /// Keeps the metric current, and tells calls and streams when the availability changes. Never
+    /// returns.
+    pub(crate) async fn follow(self: Arc<Self>, services: Arc<CallServices>) {
+        let (engine, mut lag, mut last) = (&self.engine, Lag::default(), Availability::Starting);
+        let mut electing_until = Duration::ZERO;
         loop {
+            if !self.has(Outage::NoLeader) {
+                electing_until = engine.clock.now() + engine.election_timeout;
+            }
+            engine.set_had_leader(engine.clock.now() < electing_until);
+            let has_trouble = engine.is_disk_full()
+                || self.has(Outage::DiskStalled)
+                || (engine.has_flush_backlog() && self.has(Outage::NotApplying));
+            engine.set_behind(lag.is_behind(engine, has_trouble));
+            let availability = engine.availability();
+            if std::mem::replace(&mut last, availability) != availability {
+                services.serving.note_change();
+                if let Some(outage) = availability.outage().filter(|_| has_trouble) {
+                    tracing::warn!(
+                        reason = outage.reason(),
+                        "sending clients on to the other members"
+                    );
+                }
+            }
+            if availability == Availability::LeftBehind {
+                engine.read_index.fail_unapplied();
+            }
             self.show();
             ferrod_env::beat::wait(INTERVAL).await;
         }
     }
 
-    pub(super) fn show(&self) {
+    pub(crate) fn show(&self) {
         let worst = Outage::ALL.into_iter().find(|outage| self.has(*outage));
         self.engine.metrics.outage.show(worst);
     }
@@ -60,12 +79,12 @@ impl Outages {
             Outage::Recovering => engine.recovery.reason().is_some(),
             Outage::Corrupt => engine.cluster.is_raised(AlarmType::Corrupt),
             Outage::NoSpace => engine.cluster.is_raised(AlarmType::Nospace),
-            Outage::DiskFull => engine.is_disk_full(),
+            Outage::DiskFull => engine.is_disk_full() || engine.is_majority_full(),
             Outage::DiskStalled => self.writing_for() >= 2 * engine.election_timeout,
             Outage::NoLeader => status.soft.leader.known().is_none(),
             Outage::NotCommitting => engine.node.uncommitted_for() >= stuck,
             Outage::NotApplying => self.unapplied.lock().age(&status, now) >= stuck,
-            Outage::Starting => !self.is_serving.load(Ordering::Relaxed),
+            Outage::Starting => engine.is_starting(),
         }
     }
 
@@ -75,6 +94,39 @@ impl Outages {
         since.map_or(Duration::ZERO, |since| {
             self.engine.clock.now().saturating_sub(since)
         })
+    }
+}
+
+/// Finds out whether the others go on without this member. Its own commit index does not tell, because
+/// that stays behind too.
+#[derive(Default)]
+struct Lag {
+    read_index: Option<oneshot::Receiver<Option<LogIndex>>>,
+    committed: LogIndex,
+    unapplied: Unapplied,
+    is_behind: bool,
+}
+
+impl Lag {
+    /// This begins only while the disk has trouble, and lasts until the member has caught up.
+    fn is_behind(&mut self, engine: &Engine, has_trouble: bool) -> bool {
+        let mut status = engine.node.status();
+        if let Some(mut answer) = self.read_index.take_if(|answer| !answer.is_empty()) {
+            self.committed = answer.try_recv().ok().flatten().unwrap_or(self.committed);
+        }
+        if has_trouble && self.read_index.is_none() {
+            let (sender, receiver) = oneshot::channel();
+            // The member may have stopped by then.
+            engine
+                .node
+                .read_index(Box::new(|index| _ = sender.send(index.ok())));
+            self.read_index = Some(receiver);
+        }
+        status.committed = status.committed.max(self.committed);
+        let is_late = self.unapplied.age(&status, engine.clock.now()) >= BEHIND_AFTER;
+        self.is_behind =
+            (has_trouble && is_late) || (self.is_behind && status.applied < self.committed);
+        self.is_behind
     }
 }
 

@@ -1,12 +1,12 @@
 //! Serves one connection, with HTTP/1 or HTTP/2. The content type distinguishes gRPC calls from
 //! HTTP pages.
 
-use std::convert::Infallible;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_config::Config;
+use ferrod_engine::internal::Availability;
 use ferrod_http::reply::not_found;
 use ferrod_http::{
     Activity, ClientConnections, ConnectionEnd, DrainedBody, EvictingLimit, FlushingConnection,
@@ -24,7 +24,8 @@ use tokio::task::JoinSet;
 
 use super::counted_page::counted;
 use super::front_page;
-use super::start_gate::{StartGate, TLS_HANDSHAKE};
+use super::send_on::{SentOn, refuse_stream, repeats_refused_streams};
+use super::start_gate::{StartGate, TLS_HANDSHAKE, speaks_grpc};
 use crate::http_api::web_socket::{self, SessionSlot};
 use crate::http_api::{self, ByDefault, HttpState, Interfaces, Origins};
 use crate::probe::MemberProbe;
@@ -101,6 +102,7 @@ pub(crate) struct ConnectionServer {
     grace: Duration,
     /// Present if the socket may accept connections before the member is ready.
     gate: Option<StartGate>,
+    sent_on: SentOn,
 }
 
 impl ConnectionServer {
@@ -135,6 +137,7 @@ impl ConnectionServer {
             ping_interval_min: config.limits.keepalive_min_time,
             grace: config.request_timeout(),
             gate: None,
+            sent_on: SentOn::default(),
         }
     }
 
@@ -188,12 +191,18 @@ impl ConnectionServer {
     /// closed the connection already.
     async fn accept_tls(&self, stream: TcpStream) -> Option<AcceptedSocket> {
         let stream = tokio::net::TcpStream::from_std(stream).ok()?;
+        // This fails for a unix socket.
+        let remote = stream.peer_addr().ok().map(canonical);
+        if self.sent_on.expects_any()
+            && tokio::time::timeout(FIRST_BYTE_TIMEOUT, speaks_grpc(&stream)).await == Ok(true)
+            && self.sent_on.take(remote.map(|it| it.ip()))
+        {
+            return None;
+        }
         if let Some(gate) = &self.gate {
             gate.admit(&stream).await?;
         }
         let handshakes = self.handshakes(&stream).await?;
-        // This fails for a unix socket.
-        let remote = stream.peer_addr().ok().map(canonical);
         let mut common_name = None;
         let (socket, buffer) = match handshakes {
             None => Socket::split(stream),
@@ -256,11 +265,26 @@ impl ConnectionServer {
                     if gate.holds(request.uri()) && !front_page::is_requested(&request) =>
                 {
                     let answer = async move { serving.answer(worker, client, request).await };
-                    Either::Right(once_open(StartGate::clone(gate), stop.clone(), answer).boxed())
+                    Either::Right(
+                        once_open(StartGate::clone(gate), stop.clone(), answer)
+                            .map(Ok)
+                            .boxed(),
+                    )
                 }
-                _ => Either::Left(serving.answer(worker, client, request)),
+                _ if worker.engine.availability() != Availability::Serving
+                    && repeats_refused_streams(request.headers()) =>
+                {
+                    Either::Right(
+                        serving
+                            .answer(worker, client, request)
+                            .then(refuse_stream)
+                            .boxed(),
+                    )
+                }
+                _ => Either::Left(serving.answer(worker, client, request).map(Ok)),
             };
-            response.map(|response| Ok::<_, Infallible>(response.map(|body| call.respond(body))))
+            response
+                .map(|answered| answered.map(|response| response.map(|body| call.respond(body))))
         });
         let socket = match self.limits_pings(client.is_secure) {
             true => socket.limit_pings(PingLimit::new(self.ping_interval_min, activity.clone())),
@@ -272,13 +296,22 @@ impl ConnectionServer {
             connection: std::pin::pin!(connection),
             buffer: buffer.clone(),
         };
-        if runs_until(&mut connection, &client.limits, &mut stop).await {
+        let mut end = runs_until(&mut connection, &client.limits, &mut stop).await;
+        if end == End::SentOn {
+            self.sent_on.note(remote.map(|it| it.ip()));
+            connection.connection.as_mut().graceful_shutdown();
+        }
+        // Its other calls go on, such as a backup.
+        while end == End::SentOn {
+            end = runs_until(&mut connection, &client.limits, &mut stop).await;
+        }
+        if end == End::Stop {
             connection.connection.as_mut().graceful_shutdown();
             // A client may never finish its request, or not read the response.
             let _cut_off = tokio::time::timeout(self.grace, connection).await;
         } else if let Some(connection) = client.session.take() {
             let mut session = FlushingConnection { connection, buffer };
-            if runs_until(&mut session, &client.limits, &mut stop).await {
+            if runs_until(&mut session, &client.limits, &mut stop).await == End::Stop {
                 // The call ends by itself, but the client may not read the end.
                 let _cut_off = tokio::time::timeout(self.grace, session).await;
             }
@@ -403,27 +436,42 @@ async fn once_open(
     answer.await
 }
 
-/// Waits for the end of a connection. Returns true if the member stops first.
+/// Why a connection ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum End {
+    Closed,
+    SentOn,
+    /// The member stops.
+    Stop,
+}
+
+/// Serves a connection until it is closed, or should be.
 async fn runs_until(
     connection: &mut (impl Future<Output = ConnectionEnd> + Unpin),
     limits: &Arc<ConnectionLimits>,
     stop: &mut watch::Receiver<bool>,
-) -> bool {
+) -> End {
     // A task of its own is not polled with each request. It is aborted with the set.
-    let (mut stalled, limits) = (JoinSet::new(), limits.clone());
-    stalled.spawn(async move { limits.stalled().await }.boxed());
+    let (mut watching, limits) = (JoinSet::new(), limits.clone());
+    let ended = async move {
+        tokio::select! {
+            () = limits.stalled() => End::Closed,
+            () = limits.sent_on.notified() => End::SentOn,
+        }
+    };
+    watching.spawn(ended.boxed());
     let end = tokio::select! {
         biased;
         // After an error, the connection is closed.
         end = connection => end,
-        _ = stalled.join_next() => return false,
-        _ = stop.wait_for(|stop| *stop) => return true,
+        Some(end) = watching.join_next() => return end.unwrap_or(End::Closed),
+        _ = stop.wait_for(|stop| *stop) => return End::Stop,
     };
     if end == ConnectionEnd::TooManyPings {
         tracing::debug!("got too many pings from the client, closing the connection");
         tokio::time::sleep(LINGER).await;
     }
-    false
+    End::Closed
 }
 
 /// A socket for both families reports IPv4 addresses as IPv6 addresses.

@@ -36,7 +36,7 @@ impl StartGate {
 
     /// Whether a request must wait.
     pub(super) fn holds(&self, uri: &Uri) -> bool {
-        let is_probe = self.answers_probes && matches!(uri.path(), "/livez" | "/readyz");
+        let is_probe = self.answers_probes && (asks_for_liveness(uri) || uri.path() == "/readyz");
         !(self.is_open() || is_probe || tells_state(uri))
     }
 
@@ -83,6 +83,15 @@ async fn until_http1(stream: &TcpStream) -> Option<()> {
     }
 }
 
+/// Waits for the first bytes of a client, and tells whether it uses gRPC.
+pub(super) async fn speaks_grpc(stream: &TcpStream) -> bool {
+    let mut first = vec![0; PEEKED_BYTES];
+    match stream.peek(&mut first).await.map(|count| &first[..count]) {
+        Ok(first @ [TLS_HANDSHAKE, ..]) => !speaks_http1(first),
+        first => first.is_ok_and(|first| first.starts_with(b"PRI ")),
+    }
+}
+
 /// Whether the first bytes are those of a client that may want a page. With TLS, a gRPC client offers
 /// HTTP/2 alone. The name of each protocol follows its length.
 fn speaks_http1(first: &[u8]) -> bool {
@@ -94,12 +103,18 @@ fn speaks_http1(first: &[u8]) -> bool {
     offers(b"\x08http/1.1") || (is_whole && !offers(b"\x02h2"))
 }
 
+/// Whether this is one of the two usual liveness probes.
+pub(crate) fn asks_for_liveness(uri: &Uri) -> bool {
+    let is_serializable = uri
+        .query()
+        .is_some_and(|query| query.contains("serializable=true"));
+    uri.path() == "/livez" || (uri.path() == "/health" && is_serializable)
+}
+
 /// Whether a page tells that the member waits. Scripts take a success of the others for readiness.
 fn tells_state(uri: &Uri) -> bool {
     match uri.path() {
-        "/health" => !uri
-            .query()
-            .is_some_and(|query| query.contains("serializable=true")),
+        "/health" => !asks_for_liveness(uri),
         path => path == "/metrics" || crate::http_api::serves_monitoring(path),
     }
 }

@@ -23,6 +23,7 @@ mod write_queue;
 /// The suite `process-tests`: these take long, or need root or namespaces.
 #[cfg(feature = "suites")]
 mod slow {
+    mod availability;
     mod continuous_backup;
     mod durability;
     mod image;

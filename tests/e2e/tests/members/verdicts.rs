@@ -8,6 +8,7 @@ use ferrod_mvcc::backend::{Backend, Lmdb, LmdbOptions, Op, WriteBatch};
 use ferrod_proto::authpb::{Permission, Role};
 use ferrod_proto::etcdserverpb::auth_client::AuthClient;
 use ferrod_proto::etcdserverpb::{AuthRoleAddRequest, MemberRemoveRequest};
+use ferrod_proto::internal::UNSENT;
 use ferrod_tests::corruption_check::change_row;
 use prost::Message as _;
 
@@ -68,10 +69,14 @@ fn a_fenced_member_votes_and_serves_nobody_until_it_has_new_data() {
         has_no_alarm(&cluster).await?;
         let read = cluster.client(WRONG).await?.get("key").await;
         let refusal = read.err().context("it answers")?;
-        ensure!(refusal.to_string().contains("inconsistency"), "{refusal}");
+        ensure!(refusal.message() == UNSENT, "{refusal}");
         let endpoint = cluster.setup(WRONG).endpoint();
         ensure!(pages::get(&endpoint, "/readyz").await?.status == 503);
-        ensure!(pages::get(&endpoint, "/livez").await?.status == 200);
+        for path in ["/livez", "/health?serializable=true"] {
+            ensure!(pages::get(&endpoint, path).await?.status == 200);
+        }
+        let page = pages::post(&endpoint, "/v3/kv/range", br#"{"key":"a2V5"}"#).await?;
+        ensure!(page.status == 503 && page.text().contains("inconsistency"));
 
         cluster.restart(1).await?;
         let mut members = cluster.client(0).await?.cluster();

@@ -21,8 +21,7 @@ use tonic::{Code, IntoRequest, Request, Status};
 
 const QUEUED: &str = "ferrod_queue_requests";
 const PROPOSED: &str = "etcd_server_proposals_pending";
-const REFUSED: &str = "ferrod_refused_total";
-const TOO_MANY: &str = "etcdserver: too many requests";
+const REFUSED: &str = r#"ferrod_refused_total{reason="queue_full"}"#;
 /// Makes the server's timeout for requests longer than any test.
 const PATIENT: &str = "--election-timeout=50000";
 
@@ -188,7 +187,7 @@ fn a_small_write_a_compaction_and_an_alarm_do_not_wait_for_a_full_window() -> Re
         let scene = Scene::alone(Program::new(*super::FERROD).flag(PATIENT), folder).await?;
         scene.set_disk("pause").await?;
         let mut puts = Vec::from([(); 5].map(|()| scene.send(put("flood/a", 1 << 20))));
-        scene.wait_for(QUEUED, |count| count == 2).await?;
+        scene.wait_for(QUEUED, |count| count == 1).await?;
         puts.push(scene.send_until(PROPOSED, put("polite/a", 100)).await?);
 
         // These are more than the reserve would take.
@@ -198,8 +197,8 @@ fn a_small_write_a_compaction_and_an_alarm_do_not_wait_for_a_full_window() -> Re
             others.spawn(async move { drop(kv.compact(CompactionRequest::default()).await) });
             others.spawn(async move { drop(maintenance.alarm(AlarmRequest::default()).await) });
         }
-        scene.wait_for(PROPOSED, |count| count >= 84).await?;
-        ensure!(scene.metric(QUEUED).await? == 2);
+        scene.wait_for(PROPOSED, |count| count >= 85).await?;
+        ensure!(scene.metric(QUEUED).await? == 1);
         scene.set_disk("off").await?;
         revisions(puts).await.map(drop)
     })
@@ -216,7 +215,7 @@ fn nothing_waits_without_a_limit() -> Result<()> {
 }
 
 #[test]
-fn a_write_that_is_refused_or_cancelled_in_the_queue_is_never_applied() -> Result<()> {
+fn a_write_that_times_out_or_is_cancelled_in_the_queue_is_never_applied() -> Result<()> {
     run_test(async |folder| {
         let scene = Scene::alone(with_window(1).flag(PATIENT), folder).await?;
         // Its caller leaves, but it stays in the log, and keeps its room.
@@ -229,46 +228,18 @@ fn a_write_that_is_refused_or_cancelled_in_the_queue_is_never_applied() -> Resul
         );
         scene.send_until(QUEUED, put("cancelled", 0)).await?.abort();
         scene.wait_for(QUEUED, |count| count == 0).await?;
-        let refused = scene.send(within(3, put("short/a", 0))).await?.unwrap_err();
-        ensure!((refused.code(), refused.message()) == (Code::ResourceExhausted, TOO_MANY));
+        let late = scene.send(within(3, put("short/a", 0))).await?.unwrap_err();
+        ensure!(late.code() != Code::ResourceExhausted, "{late}");
+        scene.wait_for(QUEUED, |count| count == 0).await?;
         let last = scene.send_until(QUEUED, put("last", 0)).await?;
         scene.set_disk("off").await?;
         ensure!(last.await?? == 3 && scene.client.get("first").await?.is_some());
-
-        ensure!(
-            scene
-                .metric(r#"ferrod_refused_total{reason="deadline"}"#)
-                .await?
-                == 1
-        );
-        let line = r#""client":"127.0.0.1","prefix":"short/","refused":1,"#;
-        scene.cluster.wait_for_log(0, line).await?;
-        let url = scene.cluster.setup(0).endpoint();
-        let args = [
-            "--endpoints",
-            &url,
-            "usage",
-            "--callers",
-            "short/",
-            "-w=json",
-        ];
-        let rows: Value = serde_json::from_str(&tool(Path::new(*super::FERROCTL), &args)?)?;
-        ensure!(rows[0]["refused"] == 1 && rows[0]["queued_microseconds"].as_u64() > Some(0));
-        let page: Value = serde_json::from_slice(&pages::get(&url, "/usage").await?.body)?;
-        ensure!(
-            page["callers"].as_array().unwrap().contains(&rows[0]),
-            "{page}"
-        );
-        let top = tool(Path::new(*super::FERROCTL), &["--endpoints", &url, "top"])?;
-        ensure!(top.contains("QUEUED REFUSED/S"), "{top}");
-        let report = pages::get(&url, "/dashboard/members").await?.text();
-        ensure!(report.contains(r#""refused":[["#) && report.contains(r#""queued":[["#));
         Ok(())
     })
 }
 
 #[test]
-fn each_protocol_is_refused_at_half_of_the_servers_timeout() -> Result<()> {
+fn each_protocol_times_out_in_the_queue() -> Result<()> {
     run_test(async |folder| {
         let scene = Scene::alone(with_window(1), folder).await?;
         scene.grant(1).await?;
@@ -293,7 +264,7 @@ fn each_protocol_is_refused_at_half_of_the_servers_timeout() -> Result<()> {
                 let page = pages::ask(&url, method, path, body.as_bytes()).await?;
                 let (status, text) = (page.status, page.text());
                 ensure!(
-                    status == 429 && text.contains(TOO_MANY),
+                    status >= 500 && text.contains("request timed out"),
                     "{path}: {status} {text}"
                 );
                 Ok(())
@@ -306,6 +277,12 @@ fn each_protocol_is_refused_at_half_of_the_servers_timeout() -> Result<()> {
             .collect::<Result<()>>()?;
         scene.set_disk("off").await?;
         ensure!(scene.client.put("last", "").await? == 3);
+        ensure!(
+            scene
+                .metric(r#"ferrod_refused_total{reason="deadline"}"#)
+                .await?
+                == 8
+        );
         Ok(())
     })
 }
@@ -313,17 +290,19 @@ fn each_protocol_is_refused_at_half_of_the_servers_timeout() -> Result<()> {
 #[test]
 fn a_full_queue_counts_http_bodies_and_refuses_the_largest_flow() -> Result<()> {
     run_test(async |folder| {
-        // The queues get 64 MiB, which is less than these values with their bodies.
-        let limit = ["prlimit".to_owned(), format!("--data={}", 512 << 20)];
+        // The queues get 128 MiB, which is less than these values with their bodies.
+        let limit = ["prlimit".to_owned(), format!("--data={}", 640 << 20)];
         let program = with_window(1)
             .flag(PATIENT)
             .launcher(limit.map(Into::into).into());
         let scene = Scene::alone(program, folder).await?;
         let _first = scene.block(put("first", 0)).await?;
         let mut flood = JoinSet::new();
-        for _ in 0..40 {
+        for _ in 0..72 {
             let url = scene.cluster.setup(0).endpoint();
-            flood.spawn(async move { pages::ask(&url, "PUT", "/kv/a", &vec![7; 1 << 20]).await });
+            flood.spawn(
+                async move { pages::ask(&url, "PUT", "/kv/flood/a", &vec![7; 1 << 20]).await },
+            );
         }
         scene.wait_for(REFUSED, |count| count == 9).await?;
         let polite = [(); 2].map(|()| scene.send(put("polite/a", 1 << 20)));
@@ -333,7 +312,38 @@ fn a_full_queue_counts_http_bodies_and_refuses_the_largest_flow() -> Result<()> 
         revisions(polite.into()).await?;
         let pages = flood.join_all().await.into_iter().flatten();
         ensure!(pages.filter(|page| page.status == 429).count() == 10);
-        ensure!(scene.client.get("/a").await?.context("no key")?.version == 30);
+        ensure!(
+            scene
+                .client
+                .get("/flood/a")
+                .await?
+                .context("no key")?
+                .version
+                == 62
+        );
+
+        let line = r#""client":"127.0.0.1","prefix":"/flood/","refused":"#;
+        scene.cluster.wait_for_log(0, line).await?;
+        let url = scene.cluster.setup(0).endpoint();
+        let args = [
+            "--endpoints",
+            &url,
+            "usage",
+            "--callers",
+            "/flood/",
+            "-w=json",
+        ];
+        let rows: Value = serde_json::from_str(&tool(Path::new(*super::FERROCTL), &args)?)?;
+        ensure!(rows[0]["refused"] == 10 && rows[0]["queued_microseconds"].as_u64() > Some(0));
+        let page: Value = serde_json::from_slice(&pages::get(&url, "/usage").await?.body)?;
+        ensure!(
+            page["callers"].as_array().unwrap().contains(&rows[0]),
+            "{page}"
+        );
+        let top = tool(Path::new(*super::FERROCTL), &["--endpoints", &url, "top"])?;
+        ensure!(top.contains("QUEUED REFUSED/S"), "{top}");
+        let report = pages::get(&url, "/dashboard/members").await?.text();
+        ensure!(report.contains(r#""refused":[["#) && report.contains(r#""queued":[["#));
         Ok(())
     })
 }
@@ -418,5 +428,17 @@ fn the_backlog_has_room_for_the_windows_of_all_members() -> Result<()> {
             })
             .await?;
         scene.send_until(PROPOSED, put("b", 0)).await.map(drop)
+    })
+}
+
+#[test]
+fn a_write_larger_than_the_window_needs_no_empty_one() -> Result<()> {
+    run_test(async |folder| {
+        let scene = Scene::alone(with_window(100_000).flag(PATIENT), folder).await?;
+        let _light = scene.block(put("light", 0)).await?;
+        scene
+            .send_until(PROPOSED, put("large", 200_000))
+            .await
+            .map(drop)
     })
 }

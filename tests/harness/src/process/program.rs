@@ -97,6 +97,33 @@ impl Program {
         self
     }
 
+    /// Adds a launcher around the present one.
+    #[must_use]
+    pub fn inside(mut self, launcher: impl IntoIterator<Item = OsString>) -> Self {
+        self.launcher.splice(..0, launcher);
+        self
+    }
+
+    /// Makes the program believe that its container has so much memory. Nothing enforces that.
+    #[must_use]
+    pub fn with_memory(self, bytes: u64) -> Self {
+        const SCRIPT: &str = "at=/sys/fs/cgroup && mount -t tmpfs tmpfs $at && mkdir $at/memory && \
+            echo $0 >$at/memory.max && echo $0 >$at/memory/memory.limit_in_bytes && exec \"$@\"";
+        let bytes = bytes.to_string();
+        self.inside(
+            [
+                "unshare",
+                "--map-root-user",
+                "--mount",
+                "sh",
+                "-c",
+                SCRIPT,
+                &bytes,
+            ]
+            .map(Into::into),
+        )
+    }
+
     /// Starts members through another program. `launcher` contains its name and arguments, which
     /// come before those of the member.
     ///

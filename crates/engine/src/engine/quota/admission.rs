@@ -32,6 +32,8 @@ impl Engine {
         let tombstones = self.tombstones_of(&view, request);
         let deletable = match tombstones.keys {
             keys @ (0 | 1) => keys,
+            // A lease cannot end in parts, and must not outlive its TTL.
+            keys if tombstones.is_of_lease => keys,
             keys => quotas.memory.deletable(&view, keys, tombstones.key_bytes),
         };
         let metrics = &self.metrics.queue;

@@ -32,7 +32,7 @@ const REFUSAL: &str = "etcdserver: mvcc: database space exceeded: the disk is to
 pub(super) struct Tombstones {
     pub(super) keys: u64,
     pub(super) key_bytes: u64,
-    is_of_lease: bool,
+    pub(super) is_of_lease: bool,
 }
 
 impl Tombstones {
@@ -124,7 +124,7 @@ impl Engine {
             is_of_lease,
         } = tombstones;
         let fits = keys == 0
-            || (keys < FEW_KEYS && (is_of_lease || !self.is_disk_full()))
+            || (keys < FEW_KEYS && (is_of_lease || !self.is_majority_full()))
             || key_bytes + keys * ROW_BYTES <= self.room_for_tombstones(view)?;
         match fits {
             true => Ok(()),
@@ -132,11 +132,17 @@ impl Engine {
         }
     }
 
-    /// Half of the space that is left, because pages may be half empty. A compaction keeps its
+    /// Half of a majority's space, because pages may be half empty. A compaction keeps its
     /// share only while there is something to compact, so one of the two is always possible.
     fn room_for_tombstones(&self, view: &View) -> Result<u64, RequestError> {
-        let spare = self.backend.spare_bytes();
-        let spare = spare.map_err(|error| RequestError::backend(&error))?;
+        let own = self
+            .spare_bytes()
+            .map_err(|error| RequestError::backend(&error))?;
+        let spare = self.state().peer_disks().spare_of_majority(
+            own,
+            self.is_disk_full(),
+            !self.is_learner(),
+        );
         let kept = match view.compacted() < view.revision() {
             true => view
                 .usage(KeyRange::ALL)
@@ -144,7 +150,7 @@ impl Engine {
                 .min(COMPACTION_BYTES),
             false => 0,
         };
-        Ok((spare.saturating_sub(kept) / 2).saturating_sub(self.views.unflushed_bytes() as u64))
+        Ok(spare.saturating_sub(kept) / 2)
     }
 }
 

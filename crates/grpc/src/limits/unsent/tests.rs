@@ -5,7 +5,7 @@ use super::*;
 
 fn connections<const COUNT: usize>() -> [Arc<UnsentResponses>; COUNT] {
     let member = UnsentOfMember::new(None);
-    std::array::from_fn(|_| UnsentResponses::new(&member))
+    std::array::from_fn(|_| UnsentResponses::new(&member, None))
 }
 
 #[test]
@@ -59,7 +59,8 @@ async fn only_connections_that_hardly_read_make_room() {
 #[test]
 fn the_limits_shrink_with_the_memory() {
     let member = UnsentOfMember::new(Some(512 << 20));
-    let [reader, first, second, third] = std::array::from_fn(|_| UnsentResponses::new(&member));
+    let [reader, first, second, third] =
+        std::array::from_fn(|_| UnsentResponses::new(&member, None));
     let _unread = [first.add(32 << 20), second.add(BYTES_MAX)];
     assert!(!first.has_room(Headroom::Much) && reader.has_room(Headroom::Much));
     let _more = third.add(1 << 20);
@@ -69,7 +70,7 @@ fn the_limits_shrink_with_the_memory() {
 #[test]
 fn the_limit_grows_with_the_memory() {
     let member = UnsentOfMember::new(Some(16 << 30));
-    let all: [_; 33] = std::array::from_fn(|_| UnsentResponses::new(&member));
+    let all: [_; 33] = std::array::from_fn(|_| UnsentResponses::new(&member, None));
     let _unread: Vec<_> = all[1..]
         .iter()
         .map(|unsent| unsent.add(BYTES_MAX))
@@ -90,4 +91,37 @@ fn idle_connections_get_a_long_value_only_up_to_a_ceiling() {
     assert!((&mut room).now_or_never().is_none());
     drop(beyond);
     assert!((&mut room).now_or_never().is_some());
+}
+
+#[test]
+fn only_a_caller_above_its_share_waits() {
+    let [other, next, slow @ ..] = connections::<12>();
+    other.name_caller("other");
+    let _unread = slow.each_ref().map(|account| account.add(BYTES_MAX));
+    assert!(other.has_room(Headroom::Much) && !next.has_room(Headroom::Much));
+    let response = other.add(BYTES_MAX * 3 / 4).unwrap();
+    let mut room = Box::pin(other.room(Headroom::Much));
+    assert!((&mut room).now_or_never().is_none());
+    drop(response.split_off(BYTES_MAX / 2));
+    assert!(
+        (&mut room).now_or_never().is_some(),
+        "sent bytes still count"
+    );
+}
+
+#[test]
+fn any_number_of_callers_has_a_limit() {
+    let all = connections::<20>();
+    let served = all.iter().enumerate().filter_map(|(number, account)| {
+        account.name_caller(&number.to_string());
+        account
+            .has_room(Headroom::Much)
+            .then(|| account.add(BYTES_MAX))
+    });
+    let served = Vec::from_iter(served);
+    assert_eq!(served.len(), 3);
+    let _begun_meanwhile = all[3].add(BYTES_MAX);
+    assert!(all[19].has_room(Headroom::OneValue) && all[19].begin().has_room());
+    let _grown_in_the_log = [4, 5].map(|number| all[number].add(BYTES_MAX));
+    assert!(!all[19].begin().has_room());
 }

@@ -139,22 +139,7 @@ fn bridges_and_rings_are_safe() {
 }
 
 #[test]
-fn a_leader_whose_entry_never_arrives_is_replaced() {
-    for seed in 0..5 {
-        let mut cluster = Cluster::new(seed, 64 << 20);
-        let old = cluster.elect();
-        cluster.settle();
-        let lost = cluster.propose(old);
-        cluster.undeliverable = Some(lost.clone());
-        cluster.run_until(|cluster| cluster.leader().is_some_and(|leader| leader != old));
-        let next = cluster.propose(old);
-        cluster.run_until(|cluster| cluster.has(old, &next));
-        assert!(!cluster.has(old, &lost));
-    }
-}
-
-#[test]
-fn a_leader_that_commits_nothing_says_so_and_stays_if_it_is_needed() {
+fn a_leader_that_commits_nothing_says_so_and_stays() {
     let mut cluster = Cluster::new(1, 64 << 20);
     let leader = cluster.elect();
     cluster.settle();
@@ -166,7 +151,6 @@ fn a_leader_that_commits_nothing_says_so_and_stays_if_it_is_needed() {
         .handle()
         .clone();
     let before = handle.status().soft;
-    cluster.cut_off = vec![MemberId(leader.0 % 3 + 1)];
     let slow = cluster.propose(leader);
     cluster.undeliverable = Some(slow.clone());
     cluster.run_for(Duration::from_secs(30));

@@ -48,6 +48,16 @@ impl Listing {
         avoided.map(|(id, _)| *id).collect()
     }
 
+    /// Whether the leader is to make a learner a voter.
+    #[must_use]
+    pub fn has_vacancy(&self, roster: &Roster) -> bool {
+        let is_listed = |id: &MemberId| {
+            self.members
+                .contains_key(&self.name_of(*id, &roster.present[id]))
+        };
+        !self.paused && roster.voters().filter(is_listed).count() < self.voters
+    }
+
     /// The name of a member in the file, or else the one that it has published, or else its id.
     pub(super) fn name_of(&self, id: MemberId, entry: &RosterEntry) -> String {
         match entry.peer_urls.iter().find_map(|url| self.name_at(url)) {

@@ -64,7 +64,6 @@ impl Stepper<'_> {
             };
             self.show(blocked.as_ref());
             // The survivor of a recovery may never have heard of this member, so no connection tells.
-            // A learner never forgets its leader.
             let is_near =
                 |id| id == self.engine.member || self.engine.peers.active_since(id).is_some();
             if (!leader.is_some_and(is_near) || blocked.is_some())
@@ -88,7 +87,7 @@ impl Stepper<'_> {
             engine.avoid_leaders(avoided.clone());
             self.avoided = avoided;
         }
-        *self.services.listed_urls.lock() = Some(listing.members.into_values().collect());
+        *self.services.listing.lock() = Some(listing);
     }
 
     /// Takes one step at most. Returns the pause before the next.

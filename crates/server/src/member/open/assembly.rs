@@ -151,7 +151,7 @@ pub(super) fn start(
         audit_log,
         tracer,
         ServingState::new(config.gates.is_enabled(Gate::StopGRPCServiceOnDefrag)),
-        config.inflight_write_bytes_max,
+        config,
     );
     let ids = RequestIds::new(shared.member, millis).with_quotas(settings::quotas(config));
     let fatal = shared.fatal.clone();

@@ -9,10 +9,12 @@ use ferrod_http::reply::{Reply, reply, text};
 use ferrod_http::{ByteStream, Handshakes, serve_http1};
 use ferrod_tls::ServerTls;
 use futures_util::FutureExt as _;
-use http::{HeaderValue, Request, StatusCode};
+use http::{HeaderValue, Request, StatusCode, Uri};
 use hyper::body::Incoming;
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
+
+use crate::serve::asks_for_liveness;
 
 /// Limit of unfinished TLS handshakes. Only probes and scrapes get anything here.
 const HANDSHAKES_MAX: usize = 1024;
@@ -81,9 +83,8 @@ async fn answer(stream: TcpStream, handshakes: Option<Arc<Handshakes>>, notice: 
             None => return,
         },
     };
-    let answer = move |request: Request<Incoming>| {
-        std::future::ready(page(request.uri().path(), &notice)).boxed()
-    };
+    let answer =
+        move |request: Request<Incoming>| std::future::ready(page(request.uri(), &notice)).boxed();
     serve_http1(stream, Arc::new(answer)).await;
 }
 
@@ -96,7 +97,7 @@ fn waiting_metrics(reason: &str) -> String {
     )
 }
 
-fn page(path: &str, notice: &Notice) -> Reply {
+fn page(uri: &Uri, notice: &Notice) -> Reply {
     let reason = notice.reason.lock().clone();
     let (state, heading, metrics) = match notice.is_recovering {
         true => (
@@ -106,9 +107,12 @@ fn page(path: &str, notice: &Notice) -> Reply {
         ),
         false => ("WAITING", "waiting", waiting_metrics(&reason)),
     };
-    match path {
+    match uri.path() {
         // The process works, and must not be restarted while it waits for the other members.
         "/livez" => text(StatusCode::OK, "ok\n"),
+        "/health" if asks_for_liveness(uri) => {
+            text(StatusCode::OK, r#"{"health":"true","reason":""}"#)
+        }
         "/metrics" => {
             let format = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
             reply(StatusCode::OK, format, metrics)
@@ -158,7 +162,9 @@ mod tests {
         let body = r#"{"health":"false","reason":"RECOVERING: corrupt \"data\""}"#;
         assert!(health.contains(body), "{health}");
         assert!(get("/readyz").await.starts_with("HTTP/1.1 503 "));
-        assert!(get("/livez").await.starts_with("HTTP/1.1 200 "));
+        for path in ["/livez", "/health?serializable=true"] {
+            assert!(get(path).await.starts_with("HTTP/1.1 200 "));
+        }
         assert!(get("/").await.contains("is recovering"));
     }
 

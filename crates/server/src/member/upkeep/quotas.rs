@@ -1,62 +1,12 @@
-//! Learns how much memory the other members have, and shows how full the quotas are.
+//! Shows how full the quotas are.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ferrod_engine::Engine;
-use ferrod_engine::internal::MemoryLimits;
-use ferrod_node::MemberId;
-use ferrod_requests::PeerKind;
-
-use crate::dashboard;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);
-
-/// Keeps the quota of memory at that of a quorum. Never returns.
-pub(super) async fn follow_members(engine: Arc<Engine>) {
-    let memory = &engine.quotas().memory;
-    // Limits change only with a restart, so a member is asked once for each connection.
-    let mut known: BTreeMap<MemberId, (Duration, MemoryLimits)> = BTreeMap::new();
-    loop {
-        ferrod_env::beat::wait(INTERVAL).await;
-        let cluster = engine.cluster.load();
-        let voters = cluster
-            .members
-            .present
-            .values()
-            .filter(|member| !member.is_learner);
-        let voters: Vec<_> = voters.map(|member| MemberId(member.id)).collect();
-        known.retain(|id, _| voters.contains(id));
-        let mut running = Vec::new();
-        for &id in &voters {
-            if id == engine.member {
-                running.push(memory.own());
-            } else if let Some(since) = engine.peers.active_since(id) {
-                if known.get(&id).is_none_or(|(asked, _)| *asked != since)
-                    && let Some(limits) = limits_of(&engine, id).await
-                {
-                    known.insert(id, (since, limits));
-                }
-                running.push(known.get(&id).map_or(memory.own(), |(_, limits)| *limits));
-            }
-        }
-        memory.follow_quorum(&running, voters.len());
-    }
-}
-
-/// An etcd or an older release is taken to be like this member. `None` if there is no answer.
-async fn limits_of(engine: &Engine, id: MemberId) -> Option<MemoryLimits> {
-    let own = engine.quotas().memory.own();
-    if engine.peers.kind(id)? == PeerKind::Etcd {
-        return Some(own);
-    }
-    let client = engine.peers.with_own_connection(PEER_TIMEOUT);
-    let report = dashboard::request_report(&*client, id, u64::MAX).await?;
-    Some(dashboard::memory_limits_in(&report).unwrap_or(own))
-}
 
 /// Keeps the metrics of the quotas, and warns when the memory runs short. Never returns.
 pub(super) async fn show_usage(engine: Arc<Engine>) {
@@ -65,6 +15,14 @@ pub(super) async fn show_usage(engine: Arc<Engine>) {
     metrics
         .memory_bytes
         .set(own.quota().unwrap_or(0).cast_signed());
+    for prefix in engine.quotas().rules.rules().map(|rule| rule.pattern()) {
+        if prefix.contains(|it: char| it == '=' || it.is_whitespace()) {
+            tracing::warn!(
+                prefix,
+                "--quota-prefix-bytes takes this text for one prefix; if it has several rules, correct them"
+            );
+        }
+    }
     let mut next_warning = Duration::ZERO;
     loop {
         memory.count_leases(engine.leases.read().len());

@@ -95,9 +95,9 @@ fn one_key_that_is_rewritten_stops_until_the_next_compaction() -> Result<()> {
     run_test(async |folder| {
         let cluster = Cluster::start(ferrod(RULES), folder, 1).await?;
         let client = cluster.client(0).await?;
-        ensure!(fill(&client, |_| event(0), EVENTS_ARE_FULL).await? == 19);
+        ensure!(fill(&client, |_| event(0), EVENTS_ARE_FULL).await? == 20);
         compact(&cluster, true).await?;
-        ensure!(fill(&client, |_| event(0), EVENTS_ARE_FULL).await? == 18);
+        ensure!(fill(&client, |_| event(0), EVENTS_ARE_FULL).await? == 19);
         Ok(())
     })
 }
@@ -123,7 +123,7 @@ fn a_limit_leaks_through_a_member_without_it_which_can_then_start_with_it() -> R
         cluster.restart(0).await?;
         let client = cluster.client(0).await?;
         ensure!(client.get(event(99)).await?.is_some());
-        check_refused(client.put(event(0), "").await, EVENTS_ARE_FULL)?;
+        check_refused(client.put(event(100), "").await, EVENTS_ARE_FULL)?;
         delete(&client, "/registry/events/").await?;
         compact(&cluster, true).await?;
         client.put(event(0), "").await?;
@@ -258,6 +258,40 @@ fn a_delete_that_does_not_fit_in_memory_is_refused_and_works_in_parts() -> Resul
         delete(&client, "0").await?;
         compact(&cluster, true).await?;
         client
+            .lease()
+            .lease_revoke(LeaseRevokeRequest { id: 1 })
+            .await?;
+        Ok(())
+    })
+}
+
+#[test]
+fn a_lease_that_is_too_large_for_the_memory_quota_still_ends() -> Result<()> {
+    run_test(async |folder| {
+        let program = Program::new(*crate::FERROD);
+        let mut cluster = Cluster::start(program.clone(), folder, 1).await?;
+        let client = cluster.client(0).await?;
+        client
+            .lease()
+            .lease_grant(LeaseGrantRequest { ttl: 3600, id: 1 })
+            .await?;
+        for number in 0..10 {
+            let key = vec![number; 200_000].into();
+            client
+                .kv()
+                .put(PutRequest {
+                    key,
+                    lease: 1,
+                    ..PutRequest::default()
+                })
+                .await?;
+        }
+        cluster.stop(0).await?;
+        cluster.configure(|_, setup| setup.program(program.clone().with_memory(64 << 20)));
+        cluster.restart(0).await?;
+        cluster
+            .client(0)
+            .await?
             .lease()
             .lease_revoke(LeaseRevokeRequest { id: 1 })
             .await?;

@@ -17,7 +17,7 @@ use ferrod_proto::etcdserverpb::{
 use tonic::{Code, Status};
 
 /// Values take their full length on disk.
-fn plain() -> Program {
+pub(super) fn plain() -> Program {
     Program::new(*crate::FERROD).flag("--backend-compression=false")
 }
 
