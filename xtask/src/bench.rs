@@ -26,6 +26,9 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<()> {
     if args.iter().any(|a| a.ends_with("seaweedfs")) {
         install::ensure(root, "seaweedfs")?;
     }
+    if args.iter().any(|a| a == "sick-member") {
+        install::ensure(root, "go")?;
+    }
     let programs = shell::target(root).join("release");
     let given = |variable, program| {
         let path = std::env::var_os(variable);

@@ -7,6 +7,7 @@ mod cargo;
 mod conda;
 mod etcd_client;
 mod go;
+mod java;
 mod node;
 mod python;
 mod released;
@@ -63,6 +64,7 @@ fn install(root: &Path, tool: &str, folder: &Path) -> Result<()> {
 
         // Clients.
         "go" => go::install_clients(root, folder),
+        "java" => java::install(root, folder),
         "python" => once(folder, python::CLIENT, python::install),
         "node" => once(folder, node::CLIENTS, node::install),
         "etcd-client" => once(folder, etcd_client::VERSION, |folder, _| {

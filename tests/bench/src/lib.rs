@@ -21,6 +21,7 @@ mod page;
 mod report;
 mod requests;
 mod scenario;
+mod sick_member;
 mod slow_sync;
 mod suite;
 mod target;

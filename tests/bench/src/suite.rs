@@ -2,8 +2,9 @@
 
 use anyhow::Result;
 
+use crate::comparison::Comparison;
 use crate::figure::Figure;
-use crate::{backup, general, kubernetes, neighbours};
+use crate::{backup, general, kubernetes, neighbours, sick_member};
 
 /// A suite with its options: the general one, unless another is named.
 #[derive(Debug, clap::Parser)]
@@ -20,6 +21,8 @@ enum Named {
     Kubernetes(kubernetes::Options),
     /// What a polite client sees beside a greedy one
     Neighbours(neighbours::Options),
+    /// What a client with all endpoints loses when the disk of one member fails. Needs root
+    SickMember(Comparison),
     /// What the continuous backup loses and costs, and how fast it is replayed
     Backup(backup::Options),
 }
@@ -31,6 +34,7 @@ impl Suite {
             Some(Named::Kubernetes(options)) => kubernetes::run(options),
             Some(Named::Neighbours(options)) => neighbours::run(options),
             Some(Named::Backup(options)) => backup::run(options),
+            Some(Named::SickMember(comparison)) => sick_member::run(comparison),
             None => general::run(&self.general),
         }
     }

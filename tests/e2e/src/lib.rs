@@ -58,6 +58,8 @@ pub mod differential;
 #[cfg(feature = "suites")]
 pub mod from_etcd;
 #[cfg(feature = "suites")]
+pub mod honest_work;
+#[cfg(feature = "suites")]
 pub mod in_place;
 #[cfg(feature = "suites")]
 pub mod interop;
@@ -97,3 +99,5 @@ pub mod script;
 pub mod upgrade;
 #[cfg(feature = "suites")]
 pub mod users;
+#[cfg(feature = "suites")]
+mod worker;

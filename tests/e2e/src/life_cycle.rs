@@ -7,7 +7,7 @@
 //! a variant in `operation.rs`, and a function in `operator.rs`.
 
 mod bystanders;
-mod certificates;
+pub(crate) mod certificates;
 mod contents;
 pub mod mishaps;
 mod operation;

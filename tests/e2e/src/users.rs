@@ -13,7 +13,7 @@ mod documented;
 mod m3;
 mod openstack;
 mod patroni;
-mod worker;
+mod sick_member;
 
 use anyhow::Result;
 use ferrod_harness::run_alone;
@@ -26,6 +26,9 @@ pub struct Options {
     /// Simulated nodes of `kubernetes-nodes`
     #[arg(long, default_value_t = 5000)]
     pub nodes: usize,
+    /// Only these states of `sick-member`
+    #[arg(long, value_delimiter = ',')]
+    pub only: Vec<String>,
     /// This process has a network of its own already
     #[arg(long, hide = true)]
     pub is_alone: bool,
@@ -54,6 +57,8 @@ pub enum Software {
     Openstack,
     /// PostgreSQL on two hosts
     Patroni,
+    /// Kubernetes, Patroni and the clients for Go, Java and Rust, while one member of three cannot serve
+    SickMember,
 }
 
 /// Runs the scenario of a software.
@@ -68,6 +73,7 @@ pub fn run(options: &Options) -> Result<()> {
         | Software::KubernetesNodes
         | Software::KubernetesRunaway
         | Software::Rook
+        | Software::SickMember
             if !options.is_alone =>
         {
             run_alone()
@@ -85,5 +91,6 @@ pub fn run(options: &Options) -> Result<()> {
         Software::M3 => m3::run(),
         Software::Openstack => openstack::run(),
         Software::Patroni => patroni::run(),
+        Software::SickMember => sick_member::run(&options.only),
     }
 }

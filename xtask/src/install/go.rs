@@ -35,7 +35,10 @@ pub(super) fn install_etcd(source: &Path, folder: &Path, others: &[&str]) -> Res
 
 /// Builds the test programs into `folder`: for clientv3, and for the client of the v2 API.
 pub(super) fn install_clients(root: &Path, folder: &Path) -> Result<()> {
-    build(&root.join("tests/go"), &folder.join("client"), ".")?;
+    let source = root.join("tests/go");
+    build(&source, &folder.join("client"), ".")?;
+    shell::run(shell::command("go", &source).args(["vet", "-trimpath", "./user"]))?;
+    build(&source, &folder.join("user"), "./user")?;
     let source = root.join("tests/go/directories");
     build(&source, &folder.join("directories"), ".")
 }

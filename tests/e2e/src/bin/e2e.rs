@@ -70,6 +70,8 @@ enum Suite {
     LifeCycle(life_cycle::Options),
     /// The operator errs, the world is slow and data are extreme, and ferrod does no worse than etcd
     Mishaps(life_cycle::mishaps::Options),
+    /// Bursts, imports and large deletes get no error that etcd does not give
+    HonestWork(ferrod_tests::honest_work::Options),
     /// The commands in the pages of the manual do what the pages say
     Manual(manual::Options),
     /// With a members file, members join and replace themselves, and only a person gives up data
@@ -154,6 +156,7 @@ fn run(suite: Suite) -> anyhow::Result<()> {
         Suite::Tls(options) => tls::run(&options),
         Suite::LifeCycle(options) => life_cycle::run(&options),
         Suite::Mishaps(options) => life_cycle::mishaps::run(&options),
+        Suite::HonestWork(options) => ferrod_tests::honest_work::run(&options),
         Suite::Chains(options) => chains::run(&options),
         Suite::ServerNames => tls::server_names(),
         Suite::Manual(options) => manual::run(&options),

@@ -11,7 +11,7 @@ use ferrod_tls::sets::{Ca, Purpose};
 const NAME: &str = "peer";
 
 /// The files that all members use, and their CA.
-pub(super) struct PeerCertificates {
+pub(crate) struct PeerCertificates {
     folder: PathBuf,
     ca: Ca,
     pair: KeyPair,
@@ -20,7 +20,7 @@ pub(super) struct PeerCertificates {
 
 impl PeerCertificates {
     /// Writes the first files, and adds the flags for them.
-    pub(super) fn new(folder: &Path, program: Program) -> Result<(PeerCertificates, Program)> {
+    pub(crate) fn new(folder: &Path, program: Program) -> Result<(PeerCertificates, Program)> {
         std::fs::create_dir_all(folder)?;
         let ca = new_ca("ca-0")?;
         let certificates = PeerCertificates {
@@ -55,7 +55,7 @@ impl PeerCertificates {
     }
 
     /// The flags with which ferroctl calls a peer port.
-    pub(super) fn ferroctl_flags(&self) -> [String; 3] {
+    pub(crate) fn ferroctl_flags(&self) -> [String; 3] {
         [
             format!("--cacert={}", self.ca_file().display()),
             format!("--cert={}", self.pair.cert.display()),

@@ -16,6 +16,7 @@ mod outcome;
 mod play;
 mod reference;
 mod script;
+mod security;
 mod site;
 mod world;
 
@@ -33,6 +34,12 @@ use script::{Deployment, Kind, Lineup, Members, Script};
 
 /// Seeds that find faults of release 0.1.0.
 const OLD_FAULTS: [u64; 5] = [2, 14, 82, 235, 312];
+/// Scripts that find faults of release 0.1.1.
+const NEWER_FAULTS: [&str; 3] = [
+    "systemd+tls/3/leader=1/etcd=3/wrong-certificate@2",
+    "systemd/3/leader=1/etcd=3/full-disk@2,churn@1",
+    "systemd/3/leader=1/etcd=3/down@3,long-churn@2",
+];
 
 /// Options of the suite.
 #[derive(Debug, Clone, clap::Args)]
@@ -58,9 +65,9 @@ pub struct Options {
     /// Leaves out the scripts with these mishaps: `old-image` needs the newest release
     #[arg(long, value_delimiter = ',')]
     without: Vec<Kind>,
-    /// Tests the test: plays seeds that must fail on release 0.1.0, and pass now
-    #[arg(long)]
-    old_faults: bool,
+    /// Tests the test: plays scripts that must fail on this release, and pass now
+    #[arg(long, value_parser = ["0.1.0", "0.1.1"])]
+    old_faults: Option<String>,
     /// Only prints the scripts
     #[arg(long)]
     list: bool,
@@ -100,7 +107,13 @@ pub fn run(options: &Options) -> Result<()> {
     side_by_side(&scripts, options.jobs, |(name, script)| {
         cases.run(name, || {
             let folder = tempfile::Builder::new().prefix("mishap-").tempdir()?;
-            check(script, options.old_faults, &reference, folder.path()).with_context(|| {
+            check(
+                script,
+                options.old_faults.as_deref(),
+                &reference,
+                folder.path(),
+            )
+            .with_context(|| {
                 let kept = folder.keep();
                 format!("--replay={script}, logs in {}", kept.display())
             })
@@ -121,13 +134,19 @@ fn scripts(options: &Options) -> Vec<(String, Script)> {
         let mut scripts = Script::each_alone();
         scripts.retain(|script| script.has_bucket() == options.bucket);
         numbered(scripts)
+    } else if options.old_faults.as_deref() == Some("0.1.1") {
+        numbered(
+            NEWER_FAULTS
+                .map(|text| text.parse().expect("it is a script"))
+                .into(),
+        )
     } else if options.replay.is_empty() {
         let draw = match options.bucket {
             true => Script::draw_with_bucket,
             false => Script::draw,
         };
         let seeds = options.seed..options.seed.saturating_add(options.seeds);
-        let seeds = match options.old_faults {
+        let seeds = match options.old_faults.is_some() {
             true => OLD_FAULTS.to_vec(),
             false => seeds.collect(),
         };
@@ -147,7 +166,12 @@ fn scripts(options: &Options) -> Vec<(String, Script)> {
     scripts
 }
 
-fn check(script: &Script, is_old_fault: bool, reference: &Reference, folder: &Path) -> Result<()> {
+fn check(
+    script: &Script,
+    faulty_release: Option<&str>,
+    reference: &Reference,
+    folder: &Path,
+) -> Result<()> {
     // A packaged server is static, and so would not load the library with the wrong clock.
     let subject = match script.has(&[Kind::ClockAhead, Kind::ClockBehind]) {
         true => binaries::ferrod_with_failpoints()?,
@@ -155,11 +179,13 @@ fn check(script: &Script, is_old_fault: bool, reference: &Reference, folder: &Pa
     };
     let faults = compare(script, &subject, reference, folder)?;
     ensure!(faults.is_empty(), "\n  {}", faults.join("\n  "));
-    if is_old_fault {
-        let old = binaries::installed("ferrod-0.1.0", "ferrod")?;
+    if let Some(release) = faulty_release {
+        let old = binaries::installed(&format!("ferrod-{release}"), "ferrod")?;
         let faults = compare(script, &old, reference, &folder.join("old"))?;
-        let fault = faults.first().context("it finds no fault of 0.1.0")?;
-        println!("{script}: found in 0.1.0: {fault}");
+        let fault = faults
+            .first()
+            .context("it finds no fault of the old release")?;
+        println!("{script}: found in {release}: {fault}");
     }
     Ok(())
 }

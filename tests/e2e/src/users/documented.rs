@@ -37,7 +37,7 @@ pub(super) fn configuration(
     }
     // Without a member's address, the software has one of its own on this machine.
     if block.contains("10.0.0.1:2379") {
-        for member in cluster.members() {
+        for member in cluster.members().take(3) {
             let address = format!("127.0.0.1:{}", cluster.setup(member).client_port());
             replace(&format!("10.0.0.{}:2379", member + 1), &address)?;
         }

@@ -73,6 +73,12 @@ pub(super) fn on_one_member(folder: &Path) -> Result<ControlPlane> {
     ControlPlane::new(Machine::new(folder.join("cp1"))?, &image)
 }
 
+/// Prepares a control plane that keeps its objects at these endpoints.
+pub(super) fn on_endpoints(folder: &Path, endpoints: &[String]) -> Result<ControlPlane> {
+    let external = format!("etcd:\n  external:\n    endpoints: {endpoints:?}\n");
+    ControlPlane::new(Machine::new(folder.join("cp1"))?, &external)
+}
+
 /// Starts three members, and prepares a control plane that keeps its objects there.
 pub(super) fn on_three_members(folder: &Path) -> Result<(Members, ControlPlane)> {
     on_three_members_of(folder, Server::Ferrod, "")

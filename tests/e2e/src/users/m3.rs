@@ -7,7 +7,7 @@ use ferrod_harness::binaries;
 use ferrod_harness::{Cluster, Program, run_test};
 
 use super::documented::configuration;
-use super::worker::work;
+use crate::worker::work;
 
 /// Changes a placement and values, and elects a leader.
 pub(super) fn run() -> Result<()> {

@@ -8,7 +8,7 @@ use ferrod_harness::proxy::Proxy;
 use ferrod_harness::{Cluster, Program, run_test};
 
 use super::documented::configuration;
-use super::worker::work;
+use crate::worker::work;
 
 /// Takes locks, joins groups and stores values through the gateway, because the libraries know only
 /// one address.

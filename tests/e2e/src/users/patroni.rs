@@ -76,9 +76,9 @@ pub(super) fn run() -> Result<()> {
 
 /// Waits until Patroni's leader has stored its status after a revision, with whatever member is
 /// left. It does so in its next round if PostgreSQL has written anything.
-async fn next_round(cluster: &Cluster, after: i64) -> Result<i64> {
+pub(super) async fn next_round(cluster: &Cluster, after: i64) -> Result<i64> {
     let round = poll(PATIENCE, async || {
-        let client = cluster.client(cluster.running()[0]).await.ok()?;
+        let client = cluster.client(cluster.running().pop()?).await.ok()?;
         let revision = client.get(STATUS).await.ok()??.mod_revision;
         (revision > after).then_some(revision)
     });
@@ -86,16 +86,16 @@ async fn next_round(cluster: &Cluster, after: i64) -> Result<i64> {
 }
 
 /// A host with PostgreSQL and Patroni.
-struct Host {
+pub(super) struct Host {
     name: &'static str,
     folder: PathBuf,
-    port: u16,
+    pub(super) port: u16,
     api_port: u16,
     patroni: Option<Daemon>,
 }
 
 impl Host {
-    fn new(name: &'static str, folder: &Path) -> Result<Host> {
+    pub(super) fn new(name: &'static str, folder: &Path) -> Result<Host> {
         Ok(Host {
             name,
             folder: folder.to_owned(),
@@ -105,7 +105,7 @@ impl Host {
         })
     }
 
-    fn start(&mut self, cluster: &Cluster) -> Result<()> {
+    pub(super) fn start(&mut self, cluster: &Cluster) -> Result<()> {
         let at = |port: u16| format!("127.0.0.1:{port}");
         let shown = |path: &Path| path.display().to_string();
         let settings: [(&str, &str); 7] = [
@@ -136,6 +136,13 @@ impl Host {
         Ok(())
     }
 
+    /// Whether Patroni has taken the writes away from PostgreSQL.
+    pub(super) fn was_demoted(&self) -> bool {
+        self.patroni
+            .as_ref()
+            .is_some_and(|it| it.log().to_lowercase().contains("demot"))
+    }
+
     fn kill(&mut self) {
         self.patroni = None;
     }
@@ -149,13 +156,13 @@ fn programs() -> Result<PathBuf> {
 }
 
 /// PostgreSQL as its clients see it: the host that takes writes.
-struct Database {
+pub(super) struct Database {
     psql: PathBuf,
     address: String,
 }
 
 impl Database {
-    fn new([first, second]: [u16; 2]) -> Result<Database> {
+    pub(super) fn new([first, second]: [u16; 2]) -> Result<Database> {
         Ok(Database {
             psql: programs()?.join("psql"),
             address: format!(
@@ -166,7 +173,7 @@ impl Database {
     }
 
     /// Sends a statement until it succeeds.
-    async fn call(&self, statement: &str) -> Result<String> {
+    pub(super) async fn call(&self, statement: &str) -> Result<String> {
         let mut problem = String::new();
         let answer = poll(PATIENCE, async || {
             let mut psql = Command::new(&self.psql);

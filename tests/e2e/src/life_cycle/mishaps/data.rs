@@ -161,6 +161,19 @@ pub(super) async fn churn(member: usize) -> Result<()> {
     Ok(())
 }
 
+/// Writes 480 MiB, of which the store never has more than ten.
+pub(super) async fn long_churn(member: usize) -> Result<()> {
+    let client = Client::connect(&endpoint(member)).await?;
+    let value = random(1 << 20);
+    for _ in 0..48 {
+        for _ in 0..10 {
+            within_timeout(async { Ok(client.put("rewritten", value.clone()).await?) }).await?;
+        }
+        compact(&client).await?;
+    }
+    Ok(())
+}
+
 /// Writes so many versions of a few keys, and compacts them at once.
 pub(super) async fn many_rows(member: usize, rows: usize) -> Result<()> {
     let client = Client::connect(&endpoint(member)).await?;

@@ -19,7 +19,7 @@ const DIFFERENCES: [(&str, Difference); 6] = [
         "etcd is started on ferrod's directory",
         Difference::Absent(with_etcd_image),
     ),
-    ("A disk is full", Difference::Absent(with_full_disk)),
+    ("A disk is full", Difference::Absent(without_room)),
     (
         "A very deep transaction",
         Difference::Refused("a transaction 1024 deep"),
@@ -83,6 +83,22 @@ fn with_full_disk(case: &Case<'_>) -> Members {
     }
 }
 
+fn without_room(case: &Case<'_>) -> Members {
+    let full = with_full_disk(case);
+    let others = case.serving.without(full).without(without_directory(case));
+    // Whether etcd exits under these differs from run to run.
+    let uses_up_files = case.script.has(&[
+        Kind::Churn,
+        Kind::EdgeRequests,
+        Kind::GreedyClient,
+        Kind::StalledReader,
+    ]) || case.script.with_flag(&["max-request-bytes"]).count() > 0;
+    match case.script.is_majority(others) && !uses_up_files {
+        true => Members::default(),
+        false => full,
+    }
+}
+
 /// The file overrules these flags.
 fn refused_with_file(case: &Case<'_>) -> Members {
     let script = case.script;
@@ -112,6 +128,10 @@ pub(super) fn expected(script: &Script, lineup: Lineup, etcd: &Outcome) -> Phase
         }
         if script.has_members_file() && case.is_over && script.keeps_data() {
             return script.all();
+        }
+        // The log of etcd fills its disks, so it is no measure here.
+        if script.has(&[Kind::LongChurn]) && lineup == Lineup::Ferrod {
+            return script.all().without(script.struck_by(&[Kind::Down]));
         }
         let mut excused = refused_with_file(&case);
         for (_, difference) in DIFFERENCES {
@@ -177,6 +197,7 @@ pub(super) fn faults(
             faults.push(format!("member {member} does not serve {when}: {error}"));
         }
     }
+    faults.extend(faults_for_user(script, lineup, seen, etcd));
     for (request, refusal) in &seen.requests {
         if let (Some(refusal), Some(None)) = (refusal, etcd.requests.get(request))
             && !may_refuse(request)
@@ -209,6 +230,37 @@ pub(super) fn faults(
     faults
 }
 
+/// What the client with all endpoints has suffered, beyond what it does on etcd.
+fn faults_for_user(script: &Script, lineup: Lineup, seen: &Outcome, etcd: &Outcome) -> Vec<String> {
+    let mut faults = Vec::new();
+    // Then some of its endpoints may belong to another cluster.
+    if !script.keeps_data() || script.unreliable(lineup).count() > 0 {
+        return faults;
+    }
+    // No lease is renewed without a majority.
+    let had_outage = seen.user_errors[0].is_none();
+    for (phase, when) in PHASES.iter().enumerate() {
+        let errors = seen.user_errors[phase].iter().flatten();
+        let (silent, lost): (Vec<_>, Vec<_>) = errors
+            .filter(|error| !(had_outage && error.starts_with("lease")))
+            .partition(|error| error.starts_with("watch"));
+        if !silent.is_empty() {
+            faults.push(format!("{} watches are silent {when}", silent.len()));
+        }
+        // Where etcd loses calls too, chance decides how many reach the member that loses them.
+        if let Some(on_etcd) = etcd.user_errors[phase].as_ref().map(Vec::len)
+            && lost.len() > 2 * on_etcd
+        {
+            faults.push(format!(
+                "the Go client loses {} calls {when}, and {on_etcd} on etcd: {}",
+                lost.len(),
+                lost[0]
+            ));
+        }
+    }
+    faults
+}
+
 /// Whether a store may really reach its quota. Churn alone stays far below its small one.
 fn may_fill(script: &Script) -> bool {
     let has_large_requests = script.with_flag(&["max-request-bytes"]).count() > 0;
@@ -228,6 +280,7 @@ mod tests {
         let etcd = Outcome {
             serving: [script.all(); 2],
             requests: [("a put".to_owned(), None)].into(),
+            user_errors: [Some(Vec::new()), None],
             ..Outcome::default()
         };
         let mut seen = etcd.clone();
@@ -286,6 +339,20 @@ mod tests {
         let refuse =
             |seen: &mut Outcome| seen.requests = [("a put".into(), Some("no".into()))].into();
         check("down@1", refuse, Some("etcd takes a put"));
+    }
+
+    #[test]
+    fn lost_calls_count_beside_etcd_and_silent_watches_always() {
+        let error = |phase: usize, text: &'static str| {
+            move |seen: &mut Outcome| seen.user_errors[phase] = Some(vec![text.into()])
+        };
+        check("down@1", error(0, "put: late"), Some("loses 1 calls"));
+        check("down@1", error(1, "put: late"), None);
+        check(
+            "down@1",
+            error(1, "watch: it is silent"),
+            Some("are silent"),
+        );
     }
 
     #[test]

@@ -31,6 +31,8 @@ pub(super) enum Kind {
     Repeat,
     /// Commands and starts are killed in the middle.
     Interrupt,
+    /// Members restart with a peer certificate of another CA.
+    WrongCertificate,
 
     /// Machines are off.
     Down,
@@ -69,6 +71,8 @@ pub(super) enum Kind {
     ManyRows,
     /// One compaction frees a million rows. That takes minutes, so no seed draws it.
     MillionRows,
+    /// One key is rewritten and compacted until more was written than the disks hold. No seed draws it.
+    LongChurn,
 
     /// A rule of the bucket removes the older log files.
     MissingLog,
@@ -123,7 +127,7 @@ impl Kind {
             Kind::Copy => &[1, 2],
             Kind::ForgottenKey => &[1, 3],
             Kind::ReplacedKey | Kind::Emptied => &[3],
-            Kind::Flag | Kind::Scale | Kind::Repeat => &[1],
+            Kind::WrongCertificate | Kind::Flag | Kind::Scale | Kind::Repeat => &[1],
             _ if self >= Kind::StalledReader => &[1],
             _ => &[1, 2, 3],
         }
@@ -133,7 +137,15 @@ impl Kind {
         matches!(self, Kind::LateNames | Kind::DeadNameServer | Kind::NoNames)
     }
 
+    /// Whether its tools cannot log in, or move so much that they would starve the other plays.
+    pub(super) fn needs_plain_text(self) -> bool {
+        self == Kind::GreedyClient || self >= Kind::MillionRows
+    }
+
     pub(super) fn needs_peers(self) -> bool {
-        matches!(self, Kind::Copy | Kind::Swap | Kind::ClosedPort)
+        matches!(
+            self,
+            Kind::Copy | Kind::Swap | Kind::ClosedPort | Kind::WrongCertificate
+        )
     }
 }

@@ -20,6 +20,7 @@ use super::bucket::{Backup, Running, SHORT_RETENTION, Stranger};
 use super::clients::{Clients, PAUSE, within_timeout};
 use super::data::{self, Readers, Requests};
 use super::script::{Deployment, Kind, Members, Mishap};
+use super::security::pair_flags;
 use super::site::Site;
 use super::world::endpoint;
 use crate::amplification::Flood;
@@ -129,6 +130,13 @@ impl<'a> Mishaps<'a> {
             Kind::EtcdImage => self.set_image(who, Some(Program::etcd()?)).await,
             Kind::Repeat => self.repeat_commands(self.serving(who).await).await?,
             Kind::Interrupt => self.interrupt_commands(who).await,
+            Kind::WrongCertificate => {
+                let wrong = &site.security.as_ref().context("it needs +tls")?.wrong_pair;
+                site.change(who, |machine| {
+                    machine.flags.extend(pair_flags("peer-", wrong))
+                });
+                site.kill(who);
+            }
             Kind::Down => {
                 site.change(who, |machine| machine.is_off = true);
                 site.kill(who);
@@ -163,6 +171,7 @@ impl<'a> Mishaps<'a> {
             Kind::Churn => log(data::churn(self.serving(who).await).await),
             Kind::ManyRows => log(data::many_rows(self.serving(who).await, 20_000).await),
             Kind::MillionRows => log(data::many_rows(self.serving(who).await, 1_000_000).await),
+            Kind::LongChurn => log(data::long_churn(self.serving(who).await).await),
             Kind::MissingLog => in_bucket(&Backup::expire_log)?,
             Kind::MissingFull => in_bucket(&Backup::remove_full_backups)?,
             Kind::CutFull => in_bucket(&Backup::cut_full_backups)?,
@@ -203,7 +212,7 @@ impl<'a> Mishaps<'a> {
         let each = |act: &dyn Fn(usize) -> Result<()>| who.iter().try_for_each(act);
         match mishap.kind {
             Kind::WipeRunning => site.kill(who),
-            Kind::Flag | Kind::Emptied => {
+            Kind::Flag | Kind::WrongCertificate | Kind::Emptied => {
                 site.change(who, |machine| machine.flags.clear());
                 site.kill(who);
             }

@@ -20,6 +20,8 @@ pub(super) struct Outcome {
     pub(super) serving: Phases<Members>,
     /// The latest reason why a member did not.
     pub(super) errors: Phases<BTreeMap<usize, String>>,
+    /// The errors of the Go client with all endpoints, if a majority served.
+    pub(super) user_errors: Phases<Option<Vec<String>>>,
     /// The first wrong answer of each member.
     pub(super) wrong: BTreeMap<usize, String>,
     /// Each extreme request that has got a definite answer, with the error if it was refused.

@@ -2,11 +2,12 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::now;
-use ferrod_harness::{Client, PATIENCE, Program};
+use ferrod_harness::{Client, PATIENCE, Program, binaries};
 use ferrod_proto::etcdserverpb::StatusRequest;
 use futures_util::future::{join_all, select_all};
 use serde::{Deserialize, Serialize};
@@ -23,6 +24,7 @@ use super::script::{Kind, Lineup, Members, Script};
 use super::site::Site;
 use super::world::{self, endpoint};
 use crate::life_cycle::contents::Contents;
+use crate::worker::Worker;
 
 /// The level of the newest release, above which it refuses the data.
 const HOLD_FOR_ROLLBACK: &str = "--max-cluster-level=5";
@@ -79,15 +81,21 @@ impl Play {
             Some(backup) => backup.program(subject),
             None => subject,
         };
-        let mut site = Site::new(&self.script, self.lineup, subject, &self.folder)?;
+        let mut site = Site::new(&self.script, self.lineup, subject, &self.folder).await?;
         site.found().await.context("found the cluster")?;
         let leader = endpoint(self.script.leader);
         let mut contents = Contents::begin(&leader).await?;
+        if self.script.is_secure {
+            contents
+                .set_auth(&contents.connect(&leader).await?, true)
+                .await?;
+        }
         if !self.script.has(&[Kind::NoKeys]) {
             contents.write(&contents.connect(&leader).await?, 1).await?;
         }
         let day = Day {
             play: self,
+            user: self.start_user(&site).await?,
             site,
             backup,
             contents,
@@ -103,6 +111,21 @@ impl Play {
             never = day.monitor.watch(self.script.all()), if self.lineup != Lineup::Etcd => match never {},
         }
     }
+
+    /// Starts etcd's Go client with all endpoints, unless its keys would disturb the script.
+    async fn start_user(&self, site: &Site) -> Result<Option<Worker>> {
+        if self.script.has(&[Kind::NoKeys]) || self.script.has_bucket() {
+            return Ok(None);
+        }
+        let mut user = Command::new(binaries::installed("go", "user")?);
+        match &site.security {
+            Some(security) => security.secure_user(&mut user, self.script.all()),
+            None => _ = user.args(self.script.all().iter().map(endpoint)),
+        }
+        Worker::start_user(user.stderr(fs::File::create("user.log")?))
+            .await
+            .map(Some)
+    }
 }
 
 /// A play under way.
@@ -113,6 +136,7 @@ struct Day<'a> {
     /// What was written before the mishaps.
     contents: Contents,
     clients: Clients,
+    user: Option<Worker>,
     monitor: Monitor,
 }
 
@@ -197,6 +221,11 @@ impl Day<'_> {
             .serving(self.play.awaited[phase], patience, requests)
             .await;
         outcome.errors[phase] = self.clients.errors.borrow().clone();
+        if let Some(user) = &self.user
+            && script.is_majority(outcome.serving[phase])
+        {
+            outcome.user_errors[phase] = Some(user.errors().await?);
+        }
         if *lineup != Lineup::Etcd {
             outcome.outages.extend(self.sit_out_outage().await?);
             self.note_alarms(outcome).await;

@@ -17,7 +17,12 @@ impl Reference {
     pub(super) fn open() -> Result<Reference> {
         let source = binaries::workspace().join("tests/e2e/src/life_cycle/mishaps");
         let source = Vec::from_iter(disk::contents(&source)?.into_values());
-        let name = name_of((fs::read(binaries::etcd("etcd")?)?, source));
+        let user = disk::contents(&binaries::workspace().join("tests/go/user"))?;
+        let name = name_of((
+            fs::read(binaries::etcd("etcd")?)?,
+            source,
+            Vec::from_iter(user.into_values()),
+        ));
         let folder = binaries::target_dir()
             .join("tools/outcomes-of-etcd")
             .join(name);

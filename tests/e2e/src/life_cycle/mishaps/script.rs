@@ -101,6 +101,8 @@ impl Mishap {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Script {
     pub(super) deployment: Deployment,
+    /// Whether it has TLS and authentication.
+    pub(super) is_secure: bool,
     /// One member or three.
     pub(super) size: usize,
     /// Who leads at the beginning, and again after a flag was changed.
@@ -125,6 +127,8 @@ impl Script {
         // It takes a whole processor, so it is spread evenly over the scripts that run together.
         if seed.is_multiple_of(12) {
             kinds.push(Kind::GreedyClient);
+        } else if seed % 12 == 3 {
+            kinds.push(Kind::WrongCertificate);
         }
         Script::of_kinds(rng, kinds)
     }
@@ -184,7 +188,8 @@ impl Script {
     }
 
     fn around(rng: &mut Rng, size: usize, mishaps: Vec<Mishap>) -> Script {
-        let deployments: &[_] = match mishaps.iter().any(|mishap| mishap.kind.needs_names()) {
+        let has = |is_wanted: fn(Kind) -> bool| mishaps.iter().any(|mishap| is_wanted(mishap.kind));
+        let deployments: &[_] = match has(Kind::needs_names) {
             true => &[Deployment::StatefulSet, Deployment::Systemd],
             false => &[
                 Deployment::Kubeadm,
@@ -198,13 +203,15 @@ impl Script {
             size,
             leader: rng.usize(..size),
             mixed_etcd: Members::draw(rng, size, etcd_count),
+            is_secure: has(|kind| kind == Kind::WrongCertificate)
+                || (rng.u8(..3) == 0 && !has(Kind::needs_plain_text)),
             mishaps,
         }
     }
 
     /// The lineups that are compared with etcd.
     pub(super) fn lineups(&self) -> &'static [Lineup] {
-        match self.size == 1 || self.has_members_file() {
+        match self.size == 1 || self.has_members_file() || self.has(&[Kind::LongChurn]) {
             true => &[Lineup::Ferrod],
             false => &[Lineup::Ferrod, Lineup::Mixed],
         }
@@ -346,9 +353,10 @@ impl fmt::Display for Script {
         let mishaps: Vec<String> = self.mishaps.iter().map(Mishap::to_string).collect();
         let (deployment, mishaps) = (name_of(&self.deployment), mishaps.join(","));
         let (size, leader, etcd) = (self.size, self.leader + 1, self.mixed_etcd);
+        let tls = if self.is_secure { "+tls" } else { "" };
         write!(
             out,
-            "{deployment}/{size}/leader={leader}/etcd={etcd}/{mishaps}"
+            "{deployment}{tls}/{size}/leader={leader}/etcd={etcd}/{mishaps}"
         )
     }
 }
@@ -381,7 +389,8 @@ impl FromStr for Script {
             })
         };
         Ok(Script {
-            deployment: named(deployment)?,
+            deployment: named(deployment.trim_end_matches("+tls"))?,
+            is_secure: deployment.ends_with("+tls"),
             size,
             leader: members(leader.trim_start_matches("leader="))?.first(),
             mixed_etcd: members(etcd.trim_start_matches("etcd="))?,

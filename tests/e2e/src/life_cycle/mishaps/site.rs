@@ -17,6 +17,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::data::CHURN_QUOTA_BYTES;
 use super::script::{Deployment, Kind, Lineup, Members, Script};
+use super::security::Security;
 use super::world::{self, CLIENT_PORT, PEER_PORT, World};
 
 const TICK: Duration = Duration::from_millis(50);
@@ -52,17 +53,25 @@ pub(super) struct Site {
     machines: RefCell<Vec<Machine>>,
     cluster: RefCell<Cluster>,
     pub(super) world: World,
+    pub(super) security: Option<Security>,
 }
 
 impl Site {
     /// No member runs yet.
-    pub(super) fn new(
+    pub(super) async fn new(
         script: &Script,
         lineup: Lineup,
         subject: Program,
         folder: &Path,
     ) -> Result<Site> {
         let count = script.machines().count();
+        let (security, subject) = match script.is_secure {
+            true => (
+                Some(Security::new(script.machines()).await?),
+                subject.peers_over_tls(),
+            ),
+            false => (None, subject),
+        };
         let mut cluster = Cluster::new(subject.clone(), folder, count)?;
         cluster.configure(|member, setup| {
             let (name, address) = (setup.name().to_owned(), world::address(member));
@@ -86,6 +95,7 @@ impl Site {
             script: script.clone(),
             lineup,
             ids: Vec::new(),
+            security,
             subject,
             machines: RefCell::new((0..count).map(machine).collect()),
             cluster: RefCell::new(cluster),
@@ -110,7 +120,9 @@ impl Site {
         }
         let cluster = self.cluster.get_mut();
         if has_file {
-            output(cluster.cluster_command(0, &["init"])?).await?;
+            let mut init = cluster.cluster_command(0, &["init"])?;
+            init.args(self.security.iter().flat_map(Security::ferroctl_flags));
+            output(init).await?;
         }
         for member in script.all().iter() {
             cluster.wait_ready(member).await?;
@@ -206,6 +218,9 @@ impl Site {
         };
         if self.script.has(&[Kind::Churn]) {
             program = program.flag(format!("--quota-backend-bytes={CHURN_QUOTA_BYTES}"));
+        }
+        if let Some(security) = &self.security {
+            program = security.secure_member(member, program);
         }
         let program = machine.flags.iter().fold(program, Program::flag);
         Ok(self.world.with_clock(member, program))

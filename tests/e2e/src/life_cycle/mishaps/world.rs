@@ -67,9 +67,13 @@ impl World {
             disks: BTreeMap::new(),
             with_wrong_clocks: script.struck_by(&[Kind::ClockAhead, Kind::ClockBehind]),
         };
-        for member in script.struck_by(&[Kind::FullDisk]).iter() {
+        let (on_small_disks, size) = match script.has(&[Kind::LongChurn]) {
+            true => (script.all(), "400m"),
+            false => (script.struck_by(&[Kind::FullDisk]), "300m"),
+        };
+        for member in on_small_disks.iter() {
             fs::create_dir_all(&data_dirs[member])?;
-            let disk = SmallDisk::mount(&data_dirs[member], "300m")?;
+            let disk = SmallDisk::mount(&data_dirs[member], size)?;
             world.disks.insert(member, disk);
         }
         if world.with_wrong_clocks.count() > 0 {

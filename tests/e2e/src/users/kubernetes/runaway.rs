@@ -1,8 +1,9 @@
-//! Events run away under the quotas of the page, at a hundredth of their size.
+//! Events and pods run away under the quotas of the page, at a hundredth of their size.
 //!
 //! The test plays the kubelets itself and repeats nothing, so a single refused renewal fails it.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use ferrod_harness::clock::poll;
@@ -65,6 +66,7 @@ pub(in crate::users) fn run() -> Result<()> {
         resumed
             .await
             .context("the compaction of the API server has made no room")?;
+        pods_run_away(kubectl, folder).await?;
         control_plane.check_running()?;
         let keys = members.check_same_data(&mut control_plane).await?;
         println!(
@@ -72,6 +74,63 @@ pub(in crate::users) fn run() -> Result<()> {
         );
         Ok(())
     })
+}
+
+/// Pods fill their prefix, and what controllers add to them takes the rest. They can still be deleted.
+async fn pods_run_away(kubectl: &Kubectl, folder: &Path) -> Result<()> {
+    let is_refused = |outcome: Result<()>| {
+        outcome.is_err_and(|error| {
+            error
+                .to_string()
+                .contains("quota exceeded: /registry/pods/")
+        })
+    };
+    let large = |number| {
+        let mut pod = pod(number);
+        pod["metadata"]["annotations"] = json!({"settings": "x".repeat(2 * EVENT_BYTES)});
+        pod
+    };
+    let file = folder.join("pods.json");
+    ensure!(is_refused(send(
+        kubectl,
+        "create",
+        &file,
+        (0..60).map(large)
+    )));
+    let state = format!("state={}", "x".repeat(EVENT_BYTES));
+    for _ in 0..6 {
+        ensure!(is_refused(
+            kubectl
+                .run(&["annotate", "pods", "--all", "--overwrite", &state])
+                .map(drop)
+        ));
+        // Two intervals of compaction.
+        tokio::time::sleep(Duration::from_secs(6)).await;
+    }
+    let left = || {
+        anyhow::Ok(
+            kubectl
+                .run(&["get", "pods", "--output=name"])?
+                .lines()
+                .count(),
+        )
+    };
+    let (before, delete) = (left()?, || {
+        kubectl.run(&["delete", "pods", "--all", "--force"]).ok()
+    });
+    delete();
+    ensure!(
+        left()? < before * 2 / 3,
+        "{} of {before} pods are left",
+        left()?
+    );
+    poll(PATIENCE, async || delete())
+        .await
+        .context("pods are left")?;
+    let created = poll(PATIENCE, async || {
+        send(kubectl, "create", &file, [large(0)]).ok()
+    });
+    created.await.context("there is no room for new pods")
 }
 
 /// Returns how many were refused.

@@ -93,7 +93,7 @@ impl Stranger {
         ];
         let flags = flags.into_iter().chain(SHORT_RETENTION);
         let program = flags.fold(Program::new(&self.subject), Program::flag);
-        let mut site = Site::new(&self.script, Lineup::Ferrod, program, &self.folder)?;
+        let mut site = Site::new(&self.script, Lineup::Ferrod, program, &self.folder).await?;
         match self.kind {
             Kind::Twin => site.found().await?,
             Kind::ForcedCopy => {

@@ -1,14 +1,14 @@
 //! Programs beside this crate that use the software's libraries. Each works until its standard
 //! input is closed, and prints a line after each step. Then it checks that nothing was lost.
 
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write as _};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use ferrod_harness::Cluster;
 use ferrod_harness::clock::poll;
-use ferrod_harness::{Cluster, PATIENCE};
 
 /// How many steps the program makes with and without each leader.
 const STEPS: usize = 20;
@@ -19,7 +19,7 @@ const END_LIMIT: Duration = Duration::from_secs(180);
 ///
 /// # Errors
 /// If the program cannot continue, or misses something.
-pub(super) async fn work(cluster: &mut Cluster, command: &mut Command) -> Result<()> {
+pub(crate) async fn work(cluster: &mut Cluster, command: &mut Command) -> Result<()> {
     let mut worker = Worker::start(command)?;
     worker.continues().await?;
     for _ in cluster.members() {
@@ -34,7 +34,7 @@ pub(super) async fn work(cluster: &mut Cluster, command: &mut Command) -> Result
 }
 
 /// A running program. Dropping it kills the process.
-struct Worker {
+pub(crate) struct Worker {
     child: Child,
     lines: Receiver<String>,
 }
@@ -56,17 +56,40 @@ impl Worker {
         Ok(Worker { child, lines })
     }
 
+    /// Starts a program like `tests/go/user`, and waits until it is ready.
+    pub(crate) async fn start_user(command: &mut Command) -> Result<Worker> {
+        let user = Worker::start(command)?;
+        user.line().await?;
+        Ok(user)
+    }
+
+    /// Lets such a program do its work once, and returns the errors.
+    pub(crate) async fn errors(&self) -> Result<Vec<String>> {
+        writeln!(self.child.stdin.as_ref().context("its input is open")?)?;
+        Ok(self
+            .line()
+            .await?
+            .split_terminator('\t')
+            .map(str::to_owned)
+            .collect())
+    }
+
+    async fn line(&self) -> Result<String> {
+        let line = poll(END_LIMIT, async || match self.lines.try_recv() {
+            Err(TryRecvError::Empty) => None,
+            line => Some(line),
+        });
+        line.await
+            .context("it makes no more steps")?
+            .context("it has ended")
+    }
+
     /// Waits for further steps.
     async fn continues(&mut self) -> Result<()> {
         // Steps before this moment do not count.
         while self.lines.try_recv().is_ok() {}
         for _ in 0..STEPS {
-            let line = poll(PATIENCE, async || match self.lines.try_recv() {
-                Err(TryRecvError::Empty) => None,
-                line => Some(line),
-            });
-            let line = line.await.context("it makes no more steps")?;
-            line.context("it has ended")?;
+            self.line().await?;
         }
         Ok(())
     }
