@@ -145,9 +145,10 @@ impl SegmentFiles {
         let path = self.dir.join(seq.file_name());
         // One free file lets the log go on when the disk is full. Further ones only save time.
         let available = self.disk.available_bytes(&self.dir).unwrap_or(u64::MAX);
-        let is_short = !self.free.is_empty() && available / 4 < self.options.segment_bytes;
+        let is_short = available / 4 < self.options.segment_bytes;
         let is_outgrown = self.options.segment_len(seq) < self.options.segment_bytes;
-        if is_short || is_outgrown || self.free.len() >= self.options.recycled_max {
+        let is_surplus = !self.free.is_empty() && (is_short || is_outgrown);
+        if is_surplus || self.free.len() >= self.options.recycled_max {
             self.unlink(&path)?;
         } else {
             let free = self.dir.join(format!("{:016x}{FREE_SUFFIX}", seq.0));
