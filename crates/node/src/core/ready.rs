@@ -176,18 +176,18 @@ impl Core {
     ) -> Vec<PeerMessage> {
         let raft = &self.raft.raft;
         let durable = self.durable_vote == (Term(raft.term), MemberId(raft.vote));
-        let promises_nothing = |message: &eraftpb::Message| {
-            matches!(
-                message.msg_type,
-                MessageType::MsgHeartbeatResponse | MessageType::MsgReadIndex
-            )
+        let is_independent = |message: &eraftpb::Message| match message.msg_type {
+            MessageType::MsgHeartbeatResponse => durable,
+            // Only by its answer does a member whose disk stalls in a new term learn that it is behind.
+            MessageType::MsgReadIndex => true,
+            _ => false,
         };
         let unsynced_removal = self.apply_queue.unsynced_removal();
         let (mut now, mut later) = (Vec::new(), Vec::new());
         let of_leader = messages.into_iter().map(|message| (durable, message));
         let of_others = held
             .into_iter()
-            .map(|message| (durable && promises_nothing(&message), message));
+            .map(|message| (is_independent(&message), message));
         for (may_leave, message) in of_leader.chain(of_others) {
             if let Some(mut message) = convert::message(message) {
                 let last_removal = self.apply_queue.last_removal();
