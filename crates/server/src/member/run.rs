@@ -287,12 +287,14 @@ impl Runs<'_> {
             served = service.serve(&mut self.host, destination) => (served.map(RunEnd::Stop), lost_files.find()),
             found = lost_files.noticed() => (Err(Error::Fatal(found.to_string())), Some(found)),
         };
-        let served = served.map(|end| match end {
-            RunEnd::Stop(Some(Ended::Removed)) if agent.is_some() => {
-                RunEnd::Restart(Restart::Removed)
+        let has_yielded = || matches!(join::check_data(&config), Err(Error::Start(_)));
+        let served = match served {
+            Ok(RunEnd::Stop(Some(Ended::Removed))) if agent.is_some() => {
+                Ok(RunEnd::Restart(Restart::Removed))
             }
-            end => end,
-        });
+            Err(_) if agent.is_some() && has_yielded() => Ok(RunEnd::Restart(Restart::Outdated)),
+            served => served,
+        };
         if let Some(found) = displacement {
             // Unlike a stop, this writes only to files that are open.
             let _caused_by_it = service.close().await;
