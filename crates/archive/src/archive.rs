@@ -12,7 +12,7 @@ use bytes::Bytes;
 use crate::access::BucketAccess;
 use crate::bucket::{Bucket, Pending, Upload};
 use crate::envelope::{self, Format, Sealer};
-use crate::error::Error;
+use crate::error::{Cause, Error};
 use crate::keys::BackupKeys;
 use crate::log_file::{self, LogHeader, LogRecord};
 use crate::names::{self, File, FileKind, Generation, Moment};
@@ -27,6 +27,8 @@ const TEXT_BYTES_MAX: u64 = 16 << 20;
 #[derive(Clone)]
 pub struct Archive {
     pub(crate) bucket: Bucket,
+    #[doc(hidden)]
+    pub url: Arc<str>,
     /// Then lists are not sorted, and cost nothing.
     pub(crate) is_directory: bool,
     keys: Option<Arc<BackupKeys>>,
@@ -54,6 +56,7 @@ impl Archive {
             .transpose()?;
         Ok(Archive {
             is_directory: url::Url::parse(&access.url).is_ok_and(|url| url.scheme() == "file"),
+            url: access.url.as_str().into(),
             keys: keys.map(Arc::new),
             bucket: Bucket::open(access, creates)?,
         })
@@ -174,9 +177,13 @@ impl Archive {
     }
 
     /// Reads such a file. Returns `None` if it is missing or damaged.
-    pub(crate) fn read_text(&self, name: &str) -> Result<Option<String>, Error> {
-        let bytes = match self.bucket.get(name).wait() {
+    pub(crate) fn read_text(&self, name: &str, is_listed: bool) -> Result<Option<String>, Error> {
+        let bytes = match self.bucket.get(name, is_listed).wait() {
             Err(Error::File { .. }) => return Ok(None),
+            // Some servers answer so for every key that they lack.
+            Err(error) if error.cause() == Cause::Denied && !is_listed && !self.is_directory => {
+                return Ok(None);
+            }
             bytes => Cursor::new(bytes?),
         };
         let opened = envelope::open(name, None, bytes).ok();
@@ -255,7 +262,7 @@ impl Archive {
         FetchedLog {
             file,
             keys: self.keys.clone(),
-            bytes: self.bucket.get(&file.name()),
+            bytes: self.bucket.get(&file.name(), true),
         }
     }
 

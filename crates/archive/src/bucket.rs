@@ -112,9 +112,9 @@ impl Bucket {
         self.retries.observer.get_or_init(|| Box::new(observer));
     }
 
-    pub(crate) fn get(&self, name: &str) -> Pending<Bytes> {
+    pub(crate) fn get(&self, name: &str, is_listed: bool) -> Pending<Bytes> {
         let (store, path) = (self.store.objects(), Path::from(name));
-        let mut request = self.request("read", name);
+        let mut request = self.request("read", name).of_listed(is_listed);
         self.start(async move {
             let get = || async { store.get(&path).await?.bytes().await };
             request.run(get).await

@@ -7,12 +7,13 @@
 //! - The *line* of a turn is all of its generation that leads to it; its *past* adds the parents.
 //! - A *tip* is a head whose cluster has not gone on in another generation. A tip that is not retired
 //!   stands for a cluster that may still run.
+//! - A restore retires the tips that it replaces. But so does a drill, so they are *kept* until an
+//!   operator confirms it.
 //!
 //! The last files of a leader often overlap the first ones of the next. That looks like a fork until
 //! the entries are compared. Then the longer turn *absorbs* the shorter one.
 
 mod choice;
-mod standby;
 mod successor;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -183,10 +184,37 @@ impl Descent {
         tips
     }
 
-    /// Whether a restore or an operator has declared that the cluster of this turn is gone.
+    /// The tips that no operator has retired.
+    #[must_use]
+    pub fn kept_tips(&self) -> Vec<Generation> {
+        let mut tips = self.tips();
+        tips.retain(|tip| !self.turns[tip].is_confirmed());
+        tips
+    }
+
+    /// The tips that only a restore has retired.
+    #[must_use]
+    pub fn replaced_tips(&self) -> Vec<Generation> {
+        let mut tips = self.kept_tips();
+        tips.retain(|tip| self.is_retired(*tip));
+        tips
+    }
+
+    /// Whether a restore or an operator has declared that the cluster of this turn is gone. The word of a
+    /// restore is void once an operator has retired that.
     #[must_use]
     pub fn is_retired(&self, folder: Generation) -> bool {
-        self.turns.get(&folder).is_some_and(Turn::is_retired)
+        let Some(turn) = self.turns.get(&folder).filter(|turn| turn.is_retired()) else {
+            return false;
+        };
+        let mut restores = self.tips();
+        restores.retain(|tip| {
+            tip.number > folder.number
+                && self.ancestors(*tip).iter().any(|it| !it.breaks.is_empty())
+        });
+        turn.is_confirmed()
+            || restores.is_empty()
+            || restores.iter().any(|tip| !self.turns[tip].is_confirmed())
     }
 
     pub(crate) fn line(&self, head: Generation) -> Line {
@@ -266,7 +294,8 @@ impl Descent {
     }
 
     /// The tip at which the cluster that wrote this turn has arrived, if that is certain.
-    fn tip_after(&self, folder: Generation) -> Option<Generation> {
+    #[must_use]
+    pub fn tip_after(&self, folder: Generation) -> Option<Generation> {
         let mut tips = self.tips();
         tips.retain(|tip| self.continues(*tip, folder));
         (tips.len() == 1).then(|| tips[0])

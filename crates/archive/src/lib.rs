@@ -33,6 +33,7 @@ mod access;
 mod archive;
 mod bucket;
 mod catalog;
+mod clusters;
 mod crossing;
 mod descent;
 mod envelope;

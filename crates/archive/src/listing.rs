@@ -29,6 +29,7 @@ impl Archive {
                 );
             }
         }
+        let has_begin = objects.contains(&Object::Begin);
         let mut turn = Turn::new(folder, objects);
         if !is_whole {
             let indexed = turn.indexes.last().map_or(0, |end| end.index);
@@ -41,7 +42,7 @@ impl Archive {
                 }
             }
         }
-        let text = self.read_text(&Object::Begin.name(folder))?;
+        let text = self.read_text(&Object::Begin.name(folder), has_begin)?;
         turn.origin = text.as_deref().and_then(TurnOrigin::decode);
         Ok(turn)
     }

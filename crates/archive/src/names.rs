@@ -3,6 +3,7 @@
 //! ```text
 //! CLUSTER/NUMBER-NONCE/begin                      origin.rs
 //! CLUSTER/NUMBER-NONCE/end/INDEX                  the turn is retired, unless its log goes on
+//! CLUSTER/NUMBER-NONCE/end/INDEX-confirmed        and an operator has said so (format 3)
 //! CLUSTER/NUMBER-NONCE/full/INDEX-REVISION-TIME
 //! CLUSTER/NUMBER-NONCE/index/INDEX-REVISION-TIME  writer.rs
 //! CLUSTER/NUMBER-NONCE/log/INDEX-FIRST-REVISION-TIME
@@ -20,6 +21,7 @@ use jiff::tz::Offset;
 use object_store::ObjectMeta;
 
 pub(crate) const RETIRED: &str = "end";
+const CONFIRMED: &str = "-confirmed";
 pub(crate) const INDEX: &str = "index";
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%S%.3fZ";
 
@@ -213,6 +215,7 @@ impl File {
 pub(crate) enum Object {
     Begin,
     Retired(u64),
+    Confirmed(u64),
     Index(Moment),
     File(File),
 }
@@ -222,6 +225,7 @@ impl Object {
         match self {
             Object::Begin => format!("{folder}/begin"),
             Object::Retired(index) => format!("{folder}/{RETIRED}/{index:020}"),
+            Object::Confirmed(index) => Object::Retired(index).name(folder) + CONFIRMED,
             Object::Index(end) => format!("{folder}/{INDEX}/{}", end.name()),
             Object::File(file) => file.name(),
         }
@@ -232,7 +236,10 @@ impl Object {
         let (folder, rest) = Generation::split(name)?;
         let object = match rest.split_once('/') {
             None => Object::Begin,
-            Some((RETIRED, index)) => Object::Retired(index.parse().ok()?),
+            Some((RETIRED, index)) => match index.strip_suffix(CONFIRMED) {
+                Some(index) => Object::Confirmed(index.parse().ok()?),
+                None => Object::Retired(index.parse().ok()?),
+            },
             Some((INDEX, end)) => Object::Index(Moment::parse(end)?),
             Some(_) => return File::of(listed).map(Object::File),
         };

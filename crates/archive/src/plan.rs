@@ -32,6 +32,12 @@ pub struct RestorePlan {
     /// If the target is a revision: the log files with entries between it and the next one.
     #[doc(hidden)]
     pub same_revision: Vec<File>,
+    /// A warning for each line that may be the real one instead.
+    #[doc(hidden)]
+    pub guesses: Vec<String>,
+    /// The flag for the line that a restore of this moment replaces, unless it is retired.
+    #[doc(hidden)]
+    pub replaces: Option<String>,
 }
 
 impl Archive {
@@ -45,7 +51,10 @@ impl Archive {
     ) -> Result<RestorePlan, Error> {
         let folders = self.generations(cluster)?;
         let descent = self.survey(&folders, folders.len() > 1)?;
-        let head = self.choose(&descent, selector, target)?;
+        let head = match (self.choose(&descent, selector, target), selector.followed) {
+            (Err(doubt @ Error::Uncertain(_)), Some(own)) => descent.own_tip(own).ok_or(doubt)?,
+            (head, _) => head?,
+        };
         let first = self.plan_line(&descent, head, target);
         let Err(Error::Moment(_)) = first else {
             return first;
@@ -104,12 +113,13 @@ impl Archive {
     ) -> Result<RestorePlan, Error> {
         let mut full = descent.full_backups(head);
         full.retain(|file| indexes.contains(&file.end.index));
-        descent.plan(
-            head,
-            target,
-            &full,
-            &self.line_logs(descent, head, indexes)?,
-        )
+        let logs = self.line_logs(descent, head, indexes)?;
+        let mut guesses = descent.guesses(head, &self.url);
+        guesses.extend(descent.outdated(head).filter(|_| target == Target::Newest));
+        Ok(RestorePlan {
+            guesses,
+            ..descent.plan(head, target, &full, &logs)?
+        })
     }
 }
 
@@ -180,6 +190,11 @@ impl Descent {
                 rival,
                 head,
                 same_revision,
+                guesses: Vec::new(),
+                replaces: self
+                    .tip_after(head)
+                    .filter(|tip| self.kept_tips().contains(tip))
+                    .map(|tip| self.flag(tip)),
             }));
         }
         Ok(None)

@@ -37,7 +37,7 @@ impl Descent {
             Refusal::Unknown(name) => Error::Moment(format!("the backup has no {name}")),
             Refusal::Outside(head) => self.outside(target, head, &[]),
             Refusal::Uncertain(reason, heads) => Error::Uncertain(format!(
-                "{reason}; choose one:\n{}",
+                "{reason}; choose one, or give the flag of one that is gone to `ferroctl backup retire`:\n{}",
                 heads.iter().map(candidate).collect::<Vec<_>>().join("\n")
             )),
         }

@@ -1,4 +1,5 @@
-//! Removes the files that no kept moment needs, and only those of a cluster's own past.
+//! Removes the files that no kept moment needs: those of a cluster's own unbroken line, and of the
+//! lines before it that an operator has retired.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -10,12 +11,8 @@ use crate::archive::Archive;
 use crate::descent::{Ancestor, Descent, LineSelector};
 use crate::error::Error;
 use crate::names::{self, File, Generation, Object};
-use crate::origin::Beginning;
 use crate::target::Target;
 use crate::turn::Turn;
-
-/// After a restore, the cluster of its source has this long to show that it still runs.
-const OBJECTION_TIME: SignedDuration = SignedDuration::from_hours(1);
 
 /// What is kept: all from the oldest full backup on that one of both limits demands.
 ///
@@ -110,7 +107,7 @@ impl Descent {
     /// The turns in the past of `head` that another cluster may need.
     fn spared(&self, head: Generation, past: &[Ancestor]) -> BTreeSet<Generation> {
         let mut spared = BTreeSet::new();
-        for tip in self.active_tips().into_iter().filter(|tip| *tip != head) {
+        for tip in self.kept_tips().into_iter().filter(|tip| *tip != head) {
             let own = self
                 .ancestors(tip)
                 .into_iter()
@@ -121,15 +118,10 @@ impl Descent {
             .iter()
             .filter(|it| it.line.keys().any(|it| spared.contains(it)));
         let nearest = shared.map(|it| it.breaks.len().max(1)).min();
-        let now = self.turns[&head].last_seen();
-        for ancestor in past {
-            let is_recent = |it: &Beginning| now.duration_since(it.start.time) < OBJECTION_TIME;
-            if nearest.is_some_and(|count| ancestor.breaks.len() >= count)
-                || ancestor.breaks.iter().any(is_recent)
-            {
-                spared.extend(ancestor.line.keys());
-            }
-        }
+        let beyond = past
+            .iter()
+            .filter(|it| nearest.is_some_and(|count| it.breaks.len() >= count));
+        spared.extend(beyond.flat_map(|it| it.line.keys()));
         spared
     }
 }
@@ -170,8 +162,12 @@ impl Archive {
             }
         }
         for turn in expired.iter().filter(|it| it.is_whole) {
-            let is_record =
-                |it: &_| matches!(Object::of(it), Some(Object::Begin | Object::Retired(_)));
+            let is_record = |it: &_| {
+                matches!(
+                    Object::of(it),
+                    Some(Object::Begin | Object::Retired(_) | Object::Confirmed(_))
+                )
+            };
             removed += self.bucket.remove(&turn.folder.to_string(), is_record)?;
         }
         Ok(removed)

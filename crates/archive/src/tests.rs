@@ -2,6 +2,7 @@
 
 mod lines;
 mod requests;
+mod search;
 
 use std::path::Path;
 use std::time::Duration;

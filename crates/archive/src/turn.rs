@@ -18,6 +18,8 @@ pub(crate) struct Turn {
     pub(crate) listed_from: u64,
     /// The turn is retired unless its log goes beyond this index.
     pub(crate) retired_at: Option<u64>,
+    /// The same by the word of an operator.
+    pub(crate) confirmed_at: Option<u64>,
 }
 
 impl Turn {
@@ -30,6 +32,7 @@ impl Turn {
             logs: Vec::new(),
             listed_from: 0,
             retired_at: None,
+            confirmed_at: None,
         };
         objects.sort_unstable();
         objects.dedup();
@@ -37,6 +40,7 @@ impl Turn {
             match object {
                 Object::Begin => {}
                 Object::Retired(index) => turn.retired_at = Some(index),
+                Object::Confirmed(index) => turn.confirmed_at = Some(index),
                 Object::Index(end) => turn.indexes.push(end),
                 Object::File(file) if file.is_full() => turn.full.push(file),
                 Object::File(file) => turn.logs.push(file),
@@ -86,6 +90,10 @@ impl Turn {
     }
 
     pub(crate) fn is_retired(&self) -> bool {
-        self.retired_at >= Some(self.log_end().index)
+        self.retired_at.max(self.confirmed_at) >= Some(self.log_end().index)
+    }
+
+    pub(crate) fn is_confirmed(&self) -> bool {
+        self.confirmed_at >= Some(self.log_end().index)
     }
 }

@@ -55,7 +55,7 @@ impl TurnWriter {
         }
         // Not before readers see this turn, or they would choose a third one.
         while let Some(tip) = self.replaced.last().filter(|_| self.before.is_some()) {
-            self.archive.retire(*tip)?;
+            self.archive.replace(*tip)?;
             self.replaced.pop();
         }
         if self.unindexed.len() >= FILES_PER_INDEX {
@@ -82,10 +82,17 @@ impl TurnWriter {
 }
 
 impl Archive {
-    /// Declares that the cluster whose log ends here is gone. This is void once it writes again.
+    /// Notes that another cluster seems to have taken the place of the one whose log ends here. This is
+    /// void once that writes again.
+    fn replace(&self, end: Position) -> Result<(), Error> {
+        self.write_text(&Object::Retired(end.moment.index).name(end.folder), "")
+    }
+
+    /// The same by the word of an operator, which also lets a successor remove its files.
     #[doc(hidden)]
     pub fn retire(&self, end: Position) -> Result<(), Error> {
-        self.write_text(&Object::Retired(end.moment.index).name(end.folder), "")
+        self.replace(end)?;
+        self.write_text(&Object::Confirmed(end.moment.index).name(end.folder), "")
     }
 
     /// Writes the index of these consecutive log files.
@@ -99,7 +106,7 @@ impl Archive {
 
     /// Empty if the file cannot be used.
     pub(crate) fn read_index(&self, folder: Generation, end: Moment) -> Result<Vec<File>, Error> {
-        let text = self.read_text(&Object::Index(end).name(folder))?;
+        let text = self.read_text(&Object::Index(end).name(folder), true)?;
         let parse = |line: &str| {
             let (name, bytes) = line.split_once(' ')?;
             let file = File::parse(name, bytes.parse::<u32>().ok()?.into())?;

@@ -400,7 +400,11 @@ fn the_place_must_have_one_cluster_or_be_told_which() {
     fs::rename(backup.path(&format!("encrypted/{CLUSTER:x}")), other).unwrap();
     backup.refuses(
         &[],
-        &["several clusters (c2, cdf818194e3a8c32)", "--cluster-id"],
+        &[
+            "several clusters",
+            "--cluster-id c2:",
+            "ferroctl backup retire",
+        ],
     );
     backup.refuses(&["--cluster-id=c3"], &["no backup of cluster c3"]);
     backup.refuses(&["--cluster-id="], &["is no ID"]);
@@ -542,6 +546,24 @@ fn format_2_has_its_descent_and_restores_each_branch() {
     assert_has(
         &backup.run("verify", &["--to-revision=5"]).unwrap(),
         &["generation 1 has revision 5 too", "generation 2: 4 keys"],
+    );
+}
+
+/// The same bucket, after an operator has retired both branches of generation 1.
+#[test]
+fn format_3_tells_an_operator_from_a_restore() {
+    let backup = Backup::of_format(2, "encrypted");
+    backup.run("retire", &["--branch=453bdbf2"]).unwrap();
+    assert_has(
+        &backup.run("verify", &[]).unwrap(),
+        &["Warning", "use --branch 79914b3e"],
+    );
+    let said = Backup::of_format(3, "encrypted")
+        .run("verify", &[])
+        .unwrap();
+    assert!(
+        said.contains("generation 2: 5 keys") && !said.contains("Warning"),
+        "{said}"
     );
 }
 

@@ -1,19 +1,18 @@
 //! Keeps a replay at the newest moment of a backup that grows.
 
+use ferrod_archive::Error::{Bucket, Canceled, Uncertain};
 use ferrod_archive::internal::{Descent, Position};
 use ferrod_archive::{File, Generation, RestorePlan, Target};
 
 use crate::error::Error;
 use crate::lookout::Lookout;
 use crate::replay::Replay;
-
-/// Limit of the turns that a standby remembers.
-const FOLLOWED_MAX: usize = 64;
+use crate::source::ClusterBackup;
 
 impl Replay {
     /// Applies what was added to the backup. If the cluster has begun a new generation, or the log
-    /// cannot be continued, it starts over from a newer full backup. At a fork, it stays with the
-    /// original.
+    /// cannot be continued, it starts over from a newer full backup. It takes the line that a
+    /// restore would, and stays on its own while that is in doubt.
     ///
     /// If `is_thorough`, it also compares all generations, which takes more requests. Returns the
     /// replay, and why it is still behind if it is. A later call may succeed.
@@ -21,14 +20,23 @@ impl Replay {
     /// # Errors
     /// An error after which the database is useless.
     pub fn catch_up(mut self, is_thorough: bool) -> Result<(Replay, Option<Error>), Error> {
-        let (replay, outcome) = match self.advance(is_thorough) {
+        let mut doubt = None;
+        let (mut replay, outcome) = match self.advance(is_thorough, &mut doubt) {
             Ok(Some(plan)) => self.start_over(plan)?,
             outcome => (self, outcome.map(drop)),
         };
+        if doubt.is_some() {
+            replay.following.lookout = None;
+        }
+        replay.following.is_behind = doubt.is_some()
+            || match &outcome {
+                Err(Error::Archive(Bucket { .. } | Canceled)) => replay.following.is_behind,
+                outcome => outcome.is_err(),
+            };
         match outcome {
             Err(error @ Error::Storage(_)) => Err(error),
             Err(error) => Ok((replay.back_to_last_good(&error)?, Some(error))),
-            Ok(()) => Ok((replay, None)),
+            Ok(()) => Ok((replay, doubt.map(|text| Uncertain(text).into()))),
         }
     }
 
@@ -38,29 +46,58 @@ impl Replay {
         &self.following.other_lines
     }
 
-    /// The turns that it has followed, the present one last.
+    /// Whether this is known not to be the state that a restore would give. A bucket that is away changes
+    /// nothing about that.
     #[doc(hidden)]
     #[must_use]
-    pub fn followed(&self) -> &[Generation] {
-        &self.source.selector.followed
+    pub fn is_behind(&self) -> bool {
+        self.following.is_behind
     }
 
     pub(crate) fn set_head(&mut self, head: Generation) {
-        let followed = &mut self.source.selector.followed;
-        followed.retain(|other| *other != head);
-        followed.push(head);
-        followed.drain(..followed.len().saturating_sub(FOLLOWED_MAX));
-        self.head = head;
+        self.source.selector.followed = Some(head);
+        (self.source.cluster, self.head) = (head.cluster, head);
+    }
+
+    /// The line that a restore would take, or else the own one and the `doubt`.
+    fn choose(&self, doubt: &mut Option<String>) -> Result<(Descent, Generation), Error> {
+        let ClusterBackup {
+            archive,
+            cluster,
+            is_named,
+            selector,
+        } = &self.source;
+        let named = (*is_named || selector.generation.is_some()).then_some(*cluster);
+        let choice = archive.choose_cluster(&archive.clusters()?, named, Some(*cluster))?;
+        *doubt = choice.doubt;
+        let descent = archive.descent(choice.cluster)?;
+        let head = match archive.choose(&descent, selector, Target::Newest) {
+            Err(Uncertain(text)) => {
+                *doubt = Some(text.clone());
+                descent.own_tip(self.head).ok_or(Uncertain(text))?
+            }
+            head => head?,
+        };
+        *doubt = doubt.take().or_else(|| descent.outdated(head));
+        Ok((descent, head))
     }
 
     /// Returns a plan if the present state leads nowhere.
-    fn advance(&mut self, is_thorough: bool) -> Result<Option<RestorePlan>, Error> {
+    fn advance(
+        &mut self,
+        is_thorough: bool,
+        doubt: &mut Option<String>,
+    ) -> Result<Option<RestorePlan>, Error> {
         let (archive, cluster) = (self.source.archive.clone(), self.source.cluster);
         // The list of the folders comes first, because a busy line may be that of a drill.
         if let Some(mut lookout) = self.following.lookout.take().filter(|_| !is_thorough)
             && !lookout.has_news(&archive, cluster)?
         {
-            match self.apply_listed(archive.logs_from(self.head, self.moment().index + 1)?) {
+            let listed = archive.logs_from(self.head, self.moment().index + 1)?;
+            if !listed.is_empty() {
+                lookout.idle_looks = 0;
+            }
+            match self.apply_listed(listed) {
                 Err(Error::Unusable { .. }) => {}
                 outcome => {
                     self.following.lookout = outcome.is_ok().then_some(lookout);
@@ -68,8 +105,8 @@ impl Replay {
                 }
             }
         }
-        let descent = archive.descent(cluster)?;
-        let head = archive.choose(&descent, &self.source.selector, Target::Newest)?;
+        let (descent, head) = self.choose(doubt)?;
+        self.following.guesses = descent.guesses(head, &archive.url);
         let others = descent.active_tips().into_iter().filter(|tip| *tip != head);
         self.following.other_lines = others.map(|tip| descent.describe(tip)).collect();
         if !descent.passes(head, self.last_applied()) {
@@ -99,24 +136,15 @@ impl Replay {
     }
 
     fn change_line(&mut self, descent: &Descent, head: Generation) -> Result<RestorePlan, Error> {
-        let plan = self.source.archive.plan_line(descent, head, Target::Newest);
-        let end = descent.log_end(head).moment;
-        let is_set_back =
-            end.revision < self.moment().revision && descent.supersedes(head, self.head);
-        let refusal = match plan {
-            Ok(plan) if !is_set_back => return Ok(plan),
-            Ok(_) => ferrod_archive::Error::Moment(format!(
-                "generation {} has only reached {end}, so the cluster was set back; \
-                 if that was on purpose, restore into a new directory",
-                head.number
-            )),
-            Err(error) => error,
-        };
+        self.following.is_behind = true;
+        let archive = &self.source.archive;
+        archive.check_leaving(self.position(), head)?;
+        let plan = archive.plan_line(descent, head, Target::Newest);
         // Until the new generation can be used, the old one has the newest state.
-        if descent.supersedes(head, self.head) {
+        if plan.is_err() && descent.descends(head, self.head) {
             self.go_on(descent, descent.head_after(self.head))?;
         }
-        Err(refusal.into())
+        Ok(plan?)
     }
 
     /// Applies files as far as they are an unbroken log.
@@ -135,6 +163,7 @@ impl Replay {
             reached = file.end.index;
             logs.push(file);
         }
+        self.following.is_behind |= !logs.is_empty();
         self.apply(&logs, Target::Newest, &mut |_, _| {})?;
         match (obstacle, refused) {
             (None, _) => Ok(()),

@@ -3,12 +3,17 @@
 use ferrod_archive::internal::Descent;
 use ferrod_archive::{Archive, Error, Generation};
 
+/// A cluster that was replaced or retired looks like an idle one, so after this many looks without an
+/// entry the line is chosen again.
+const IDLE_LOOKS_MAX: u32 = 10;
+
 /// What a standby has last seen of the other turns.
 #[derive(Debug, Default)]
 pub(crate) struct Lookout {
     folders: Vec<Generation>,
     /// One is tried at each look.
     awaited: Vec<Awaited>,
+    pub(crate) idle_looks: u32,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -22,6 +27,7 @@ impl Lookout {
         let ends = descent.may_resume(head).into_iter();
         let entries = ends.map(|end| Awaited::Entry(end.folder, end.moment.index + 1));
         Lookout {
+            idle_looks: 0,
             folders: descent.folders().to_vec(),
             awaited: entries
                 .chain(descent.unfinished().map(Awaited::FullBackup))
@@ -30,7 +36,8 @@ impl Lookout {
     }
 
     pub(crate) fn has_news(&mut self, archive: &Archive, cluster: u64) -> Result<bool, Error> {
-        if archive.generations(cluster)? != self.folders {
+        self.idle_looks += 1;
+        if self.idle_looks > IDLE_LOOKS_MAX || archive.generations(cluster)? != self.folders {
             return Ok(true);
         }
         let found = match self.awaited.first().copied() {

@@ -47,6 +47,7 @@ struct Remarks {
     /// The highest end of the windows before.
     earlier: Option<(Generation, Moment)>,
     rival: Option<Generation>,
+    replaces: Option<String>,
     /// What is wrong with the newer full backups that were passed over.
     passed_over: Vec<ferrod_archive::Error>,
 }
@@ -66,6 +67,10 @@ pub(crate) struct Following {
     pub(crate) lookout: Option<Lookout>,
     /// A sentence for each line of another cluster.
     pub(crate) other_lines: Vec<String>,
+    /// A warning for each line that a restore has replaced.
+    pub(crate) guesses: Vec<String>,
+    /// Whether the bucket is known to have more.
+    pub(crate) is_behind: bool,
     /// A file that has led to a wrong state, and the error.
     pub(crate) refused: Option<(File, Error)>,
 }
@@ -86,6 +91,7 @@ impl Replay {
             .plan(source.cluster, &source.selector, target)?;
         let start = Start::receive(&source, plan, &backend, progress)?;
         let (mut replay, plan) = Replay::install(source, backend, start)?;
+        replay.following.guesses.clone_from(&plan.guesses);
         let (logs, base_bytes) = (replay.unapplied(&plan.logs), replay.base.bytes);
         replay.apply(logs, target, &mut |done, total| {
             progress(base_bytes + done, base_bytes + total)
@@ -154,6 +160,7 @@ impl Replay {
                 auth_change: None,
                 earlier: plan.highest_earlier,
                 rival: plan.rival,
+                replaces: plan.replaces.clone(),
                 passed_over,
             },
             following: Following::default(),
@@ -216,6 +223,20 @@ impl Replay {
     #[must_use]
     pub fn rival(&self) -> Option<Generation> {
         self.remarks.rival
+    }
+
+    /// A warning for each line that may be the real one instead.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn guesses(&self) -> &[String] {
+        &self.following.guesses
+    }
+
+    /// The flag for the line that a cluster with this state replaces.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn replaces(&self) -> Option<&str> {
+        self.remarks.replaces.as_deref()
     }
 
     /// What is wrong with newer full backups, which an older one and more of the log have replaced.

@@ -8,6 +8,8 @@ use ferrod_archive::internal::LineSelector;
 pub struct ClusterBackup {
     pub(crate) archive: Archive,
     pub(crate) cluster: u64,
+    /// Otherwise a standby goes on with the cluster that takes the place of this one.
+    pub(crate) is_named: bool,
     pub(crate) selector: LineSelector,
 }
 
@@ -19,16 +21,22 @@ impl ClusterBackup {
             generation,
             ..LineSelector::default()
         };
-        ClusterBackup::of_line(archive, cluster, selector)
+        ClusterBackup::of_line(archive, cluster, true, selector)
     }
 
     /// The files of one line of a cluster.
     #[doc(hidden)]
     #[must_use]
-    pub fn of_line(archive: Archive, cluster: u64, selector: LineSelector) -> ClusterBackup {
+    pub fn of_line(
+        archive: Archive,
+        cluster: u64,
+        is_named: bool,
+        selector: LineSelector,
+    ) -> ClusterBackup {
         ClusterBackup {
             archive,
             cluster,
+            is_named,
             selector,
         }
     }

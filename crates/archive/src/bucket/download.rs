@@ -62,7 +62,11 @@ impl Download {
             let range = self.requested..self.length.min(self.requested + part_bytes);
             self.requested = range.end;
             let (store, path) = (self.bucket.store.objects(), Path::from(self.name.as_str()));
-            let mut request = self.bucket.retries.request("read", &self.name, patience);
+            let mut request = self
+                .bucket
+                .retries
+                .request("read", &self.name, patience)
+                .of_listed(true);
             self.parts.push_back(self.bucket.start(async move {
                 let part = request
                     .run(|| store.get_range(&path, range.clone()))

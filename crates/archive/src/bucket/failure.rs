@@ -20,6 +20,9 @@ const TRANSIENT_CODES: [&str; 7] = [
     "XAmzContentSHA256Mismatch",
 ];
 
+/// The codes of S3 and Azure for a file in cold storage.
+const ARCHIVED_CODES: [&str; 2] = ["InvalidObjectState", "BlobArchived"];
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FailureKind {
     /// No bytes have moved for too long.
@@ -76,6 +79,12 @@ impl FailedAttempt {
     }
 
     pub(super) fn explain(&self, verb: &str, name: &str, secrets: &Secrets) -> Error {
+        if ARCHIVED_CODES.iter().any(|code| self.reason.contains(code)) {
+            return Error::file(
+                name,
+                "is archived, and cannot be read until it is brought back",
+            );
+        }
         let (cause, verdict) = match self.kind {
             FailureKind::Missing if verb == "read" => return Error::file(name, "is missing"),
             FailureKind::TooShort => return Error::file(name, "is cut off"),

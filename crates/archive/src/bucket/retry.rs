@@ -68,6 +68,7 @@ impl Retries {
             backoff: Backoff::default(),
             first_failure: None,
             is_in_trouble: false,
+            is_listed: false,
         }
     }
 
@@ -88,12 +89,19 @@ pub(super) struct Request {
     backoff: Backoff,
     first_failure: Option<Instant>,
     is_in_trouble: bool,
+    is_listed: bool,
 }
 
 impl Request {
     /// Lets the first attempt move no bytes for so long.
     pub(super) fn silent_for(mut self, silence: Duration) -> Request {
         self.silence = silence;
+        self
+    }
+
+    /// Some services list a file a moment before all their servers have it.
+    pub(super) fn of_listed(mut self, is_listed: bool) -> Request {
+        self.is_listed = is_listed && self.retries.is_remote;
         self
     }
 
@@ -142,7 +150,11 @@ impl Request {
                 (true, false) => self.patience,
             }
         };
-        let pause = self.backoff.after(failure.kind, failing_for, patience);
+        let (kind, patience) = match failure.kind {
+            FailureKind::Missing if self.is_listed => (FailureKind::Busy, Patience::Brief),
+            kind => (kind, patience),
+        };
+        let pause = self.backoff.after(kind, failing_for, patience);
         let pause = pause.ok_or_else(|| self.explain(failure))?;
         if failing_for >= TROUBLE_AFTER {
             self.set_trouble(true);

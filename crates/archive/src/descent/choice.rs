@@ -17,8 +17,8 @@ pub struct LineSelector {
     pub branch: Option<u32>,
     /// The line of a running cluster, which remembers these starts of its members.
     pub writers: Vec<u64>,
-    /// The line of the cluster that a standby has followed through these turns, the oldest first.
-    pub followed: Vec<Generation>,
+    /// The turn at which a standby has arrived. `branch` then only says where it began.
+    pub followed: Option<Generation>,
 }
 
 impl LineSelector {
@@ -80,7 +80,7 @@ impl Descent {
         };
         let agrees = |other: &Generation| {
             let shared = self.last_shared(&self.line(*first), &self.line(*other));
-            other == first || shared.is_some_and(|(end, _)| target.is_reached_at(end))
+            other == first || shared.is_some_and(|end| target.is_reached_at(end))
         };
         match answers.iter().all(|it| it.as_ref().is_some_and(agrees)) {
             true => Ok(*first),
@@ -89,11 +89,12 @@ impl Descent {
     }
 
     fn candidates(&self, selector: &LineSelector) -> Result<Vec<Generation>, Refusal> {
-        let is_following = !selector.followed.is_empty();
-        let goes_on = is_following && selector.generation.is_none();
-        let is_named = selector.is_explicit() && !goes_on;
-        let mut heads = if goes_on {
-            self.for_standby(selector)?
+        let followed = selector.followed.filter(|_| selector.generation.is_none());
+        let is_named = selector.is_explicit() && followed.is_none();
+        let mut heads = if let Some(followed) = followed.filter(|_| selector.is_explicit()) {
+            // Retention removes the folder of that branch.
+            let named = self.named(selector).unwrap_or_else(|_| vec![followed]);
+            named.into_iter().flat_map(|it| self.heirs(it)).collect()
         } else if is_named {
             self.named(selector)?
         } else if selector.writers.is_empty() {
@@ -101,7 +102,14 @@ impl Descent {
         } else if let Some(own) = self.last_turn_of(&selector.writers) {
             return Ok(vec![own]);
         } else {
-            self.tips_that(NOT_OWN, |tip| !self.is_recorded(tip))?
+            let (recorded, unrecorded): (Vec<_>, Vec<_>) = self
+                .tips()
+                .into_iter()
+                .partition(|tip| self.is_recorded(*tip));
+            if unrecorded.is_empty() && !recorded.is_empty() {
+                return Err(Refusal::Uncertain(NOT_OWN, recorded));
+            }
+            unrecorded
         };
         // A branch that a restore has continued must not lose its generation to the other one.
         let active = self.active_tips();
@@ -109,32 +117,25 @@ impl Descent {
             !self.is_retired(*head)
                 || is_named && active.iter().any(|tip| self.descends(*tip, *head))
         };
+        let is_kept = |head: &Generation| !self.turns[head].is_confirmed();
         if heads.iter().any(counts) {
             heads.retain(counts);
+        } else if heads.iter().any(is_kept) {
+            // What had replaced them is gone.
+            heads.retain(is_kept);
         }
-        let is_original = |head: &&Generation| {
-            let mut others = heads.iter().filter(|other| other != head);
-            is_following && others.all(|other| self.seniority(**head, *other).is_gt())
-        };
-        let original = heads.iter().find(is_original).copied();
-        Ok(original.map_or(heads, |head| vec![head]))
+        Ok(heads)
     }
 
-    /// The tips that fit. If there are only others, it refuses for this reason.
-    pub(super) fn tips_that(
-        &self,
-        reason: &'static str,
-        fits: impl Fn(Generation) -> bool,
-    ) -> Result<Vec<Generation>, Refusal> {
-        let (fitting, others): (Vec<_>, Vec<_>) =
-            self.tips().into_iter().partition(|tip| fits(*tip));
-        match fitting.is_empty() && !others.is_empty() {
-            true => Err(Refusal::Uncertain(reason, others)),
-            false => Ok(fitting),
-        }
+    /// The tips in which the cluster of a turn may live on: its own, or else those restored from it.
+    fn heirs(&self, folder: Generation) -> Vec<Generation> {
+        let own = self.tip_after(folder).filter(|tip| !self.is_retired(*tip));
+        let mut heirs = self.kept_tips();
+        heirs.retain(|tip| own.map_or_else(|| self.descends(*tip, folder), |own| own == *tip));
+        if heirs.is_empty() { self.tips() } else { heirs }
     }
 
-    pub(super) fn named(&self, selector: &LineSelector) -> Result<Vec<Generation>, Refusal> {
+    fn named(&self, selector: &LineSelector) -> Result<Vec<Generation>, Refusal> {
         let mut heads = self.heads();
         if let Some(number) = selector.generation {
             heads.retain(|head| head.number == number);
@@ -198,15 +199,14 @@ impl Descent {
             .into_iter()
             .filter(|it| *it != head && it.number == head.number);
         let shared = others.filter_map(|it| self.last_shared(&self.line(head), &self.line(it)));
-        shared.map(|(end, _)| end).max()
+        shared.max()
     }
 
-    /// The last moment that two lines have in common, and its turn.
-    pub(super) fn last_shared(&self, one: &Line, other: &Line) -> Option<(Moment, Generation)> {
+    /// The last moment that two lines have in common.
+    fn last_shared(&self, one: &Line, other: &Line) -> Option<Moment> {
         let shared = one.iter().filter_map(|(folder, until)| {
-            let until = *until.min(other.get(folder)?);
-            Some((self.turns[folder].end().min(until), *folder))
+            Some(self.turns[folder].end().min(*until.min(other.get(folder)?)))
         });
-        shared.max_by_key(|(end, folder)| (folder.number, end.index, self.rank(*folder)))
+        shared.max()
     }
 }

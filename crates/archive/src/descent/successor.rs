@@ -132,6 +132,29 @@ impl Descent {
         ends
     }
 
+    /// Where a standby of this turn goes on while a restore would ask: with the source of its line if that has
+    /// run all through the restore, which was a drill then; else with its own cluster, or at a fork its writer.
+    #[must_use]
+    pub fn own_tip(&self, folder: Generation) -> Option<Generation> {
+        let Beginning { start, parent, .. } = self.beginning(folder);
+        let source = parent.and_then(|it| self.tip_after(it.folder));
+        let source = source.filter(|tip| !self.is_retired(*tip) && self.ran_through(*tip, start));
+        let writer = self.turns.get(&folder)?.writer();
+        source.or_else(|| self.tip_after(self.last_turn_of(writer.as_slice()).unwrap_or(folder)))
+    }
+
+    /// Whether one process has written this line both before and after a moment of another.
+    fn ran_through(&self, head: Generation, moment: Moment) -> bool {
+        let line = self.line(head);
+        let turns = || line.keys().map(|it| &self.turns[it]);
+        let mut earlier = turns()
+            .flat_map(|it| &it.origin)
+            .filter(|it| it.time < moment.time);
+        earlier.any(|origin| {
+            turns().any(|it| it.writer() == Some(origin.writer) && it.last_seen() > moment.time)
+        })
+    }
+
     /// The head that continues a turn in its generation; the turn itself if there are several.
     #[must_use]
     pub fn head_after(&self, folder: Generation) -> Generation {

@@ -146,13 +146,8 @@ impl Story {
     }
 
     fn for_standby(&self, of: &Writer) -> Option<u32> {
-        self.chosen(
-            &LineSelector {
-                followed: vec![of.folder],
-                ..LineSelector::default()
-            },
-            Target::Newest,
-        )
+        let own = || self.descent().own_tip(of.folder).map(|tip| tip.nonce);
+        self.by_default(Target::Newest).or_else(own)
     }
 
     fn for_undo(&self, writer: u64, target: Target) -> Option<u32> {
@@ -296,7 +291,10 @@ fn an_empty_start_is_no_successor_and_a_restore_retires_it() {
     );
     restored.log("restored", 311..=400);
     story.full(restored.folder, &[390]);
-    assert_eq!(story.tidied(&restored, 1), [(200, 200), (390, 400)]);
+    assert_eq!(story.tidied(&restored, 1)[0], (1, 10));
+    story.archive.retire(real.at(10).unwrap()).unwrap();
+    story.full(restored.folder, &[395]);
+    assert_eq!(story.tidied(&restored, 1), [(200, 200), (395, 400)]);
     assert_eq!(story.by_default(Target::Newest), Some(3));
 }
 
@@ -315,6 +313,7 @@ fn a_drill_neither_replaces_nor_removes_a_cluster_that_goes_on() {
         (story.for_undo(2, minute(25)), story.for_standby(&old)),
         (Some(2), Some(2))
     );
+    assert_eq!(story.for_standby(&drill), Some(2));
     story.full(drill.folder, &[200]);
     assert_eq!(story.tidied(&drill, 1), [(1, 10), (15, 30), (200, 200)]);
     story.full(real.folder, &[30]);
@@ -322,34 +321,62 @@ fn a_drill_neither_replaces_nor_removes_a_cluster_that_goes_on() {
 }
 
 #[test]
-fn a_standby_takes_neither_of_two_restores_for_the_original() {
-    let (story, old) = Story::new();
-    let mut real = story.begin(2, Began::Restore, old.at(5), 20);
-    let drill = story.begin(3, Began::Restore, old.at(10), 30);
-    real.log("real", 21..=40);
-    assert_eq!(
-        (story.for_standby(&old), story.for_standby(&real)),
-        (None, Some(2))
-    );
-    story.archive.retire(drill.at(30).unwrap()).unwrap();
-    assert_eq!(story.for_standby(&old), Some(2));
-    assert!(!story.descent().supersedes(real.folder, drill.folder));
+fn a_drill_is_followed_with_a_warning_until_either_line_is_retired() {
+    for (retired, chosen) in [(0, 2), (1, 1)] {
+        let (story, real) = Story::new();
+        let drill = story.begin(2, Began::Restore, real.at(5), 20);
+        let plan = || {
+            story
+                .plan(&LineSelector::default(), Target::Newest)
+                .unwrap()
+        };
+        assert!(plan().head == drill.folder && plan().guesses[0].contains("use --generation 1"));
+        story
+            .archive
+            .retire([real.at(10), drill.at(20)][retired].unwrap())
+            .unwrap();
+        assert_eq!((plan().head.nonce, plan().guesses), (chosen, Vec::new()));
+    }
 }
 
 #[test]
-fn a_standby_leaves_a_retired_line_only_for_a_later_restore() {
-    let (story, old) = Story::new();
-    let first = story.begin(2, Began::Restore, old.at(8), 20);
-    let second = story.begin(3, Began::Restore, old.at(5), 30);
-    assert_eq!(story.for_standby(&first), Some(3));
-    assert!(story.descent().supersedes(second.folder, first.folder));
-    let from_file = story.begin(4, Began::Restore, None, 40);
-    assert_eq!(story.for_standby(&second), Some(3));
-    story.archive.retire(second.at(30).unwrap()).unwrap();
-    assert_eq!(story.for_standby(&second), Some(4));
-    story.begin(5, Began::Nothing, None, 50);
-    story.archive.retire(from_file.at(40).unwrap()).unwrap();
-    assert_eq!(story.for_standby(&from_file), None);
+fn a_retired_drill_gives_no_precedence_to_an_empty_start() {
+    let (story, real) = Story::new();
+    let drill = story.begin(2, Began::Restore, real.at(10), 20);
+    story.archive.retire(drill.at(20).unwrap()).unwrap();
+    story.begin(3, Began::Nothing, None, 30);
+    assert_eq!(story.by_default(Target::Newest), None);
+}
+
+#[test]
+fn a_standby_does_not_go_back_to_a_lost_cluster_that_boots_once() {
+    let (story, lost) = Story::new();
+    let restored = story.begin(2, Began::Restore, lost.at(10), 20);
+    story
+        .follow(3, lost.at(10), |it| it.time = moment(30).time)
+        .log("lost", 11..=11);
+    assert_eq!(
+        (
+            story.by_default(Target::Newest),
+            story.for_standby(&restored)
+        ),
+        (None, Some(2))
+    );
+}
+
+#[test]
+fn a_standby_keeps_a_state_that_the_bucket_has_lost() {
+    let (story, real) = Story::new();
+    let empty = story.begin(2, Began::Nothing, None, 1);
+    let leaves = || {
+        story
+            .archive
+            .check_leaving(real.at(10).unwrap(), empty.folder)
+            .is_ok()
+    };
+    assert!(leaves());
+    std::fs::remove_dir_all(story.dir.path().join(format!("bucket/{}", real.folder))).unwrap();
+    assert!(!leaves());
 }
 
 #[test]
@@ -359,7 +386,7 @@ fn a_standby_of_a_branch_outlasts_a_gap_and_retention() {
     let chosen = |branch, last: &Writer| {
         let selector = LineSelector {
             branch: Some(branch),
-            followed: vec![last.folder],
+            followed: Some(last.folder),
             ..LineSelector::default()
         };
         story.chosen(&selector, Target::Newest)

@@ -18,6 +18,7 @@ struct Week {
     /// All but the log, in order.
     names: Vec<String>,
     lists: AtomicUsize,
+    reads: AtomicUsize,
 }
 
 impl Week {
@@ -34,6 +35,7 @@ impl Week {
         let week = Arc::new(Week {
             names,
             lists: AtomicUsize::new(0),
+            reads: AtomicUsize::new(0),
         });
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut access = BucketAccess::new("s3://bucket");
@@ -58,8 +60,17 @@ impl Week {
         let url = url::Url::parse(&url).unwrap();
         let (status, body) = match url.path().split_once("/index/") {
             _ if url.query().is_some() => (200, self.list(&url).into_bytes()),
+            // An index is listed before it can be read.
+            Some(_) if self.reads.fetch_add(1, Ordering::Relaxed) == 0 => {
+                (404, b"<Error><Code>NoSuchKey</Code></Error>".to_vec())
+            }
             Some((_, end)) => (200, index(Moment::parse(end).unwrap())),
-            None => (404, b"<Error><Code>NoSuchKey</Code></Error>".to_vec()),
+            None if url.path().contains("/full/") => (
+                403,
+                b"<Error><Code>InvalidObjectState</Code></Error>".to_vec(),
+            ),
+            // As some servers answer for a key that they lack.
+            None => (403, b"<Error><Code>AccessDenied</Code></Error>".to_vec()),
         };
         let length = body.len();
         let head = format!(
@@ -145,4 +156,14 @@ fn the_end_of_a_long_log_is_found_by_leaps() {
     let descent = archive.descent(GENERATION.cluster).unwrap();
     assert_eq!(descent.log_end(GENERATION).moment.index, LAST);
     assert!(week.lists.load(Ordering::Relaxed) <= 20);
+}
+
+#[test]
+fn an_archived_file_counts_as_damaged() {
+    let (_week, archive) = Week::serve(false);
+    let read = archive.read_full(File {
+        bytes: 100,
+        ..full(1)
+    });
+    assert_eq!(read.err().map(|error| error.cause()), Some(Cause::Damaged));
 }

@@ -26,8 +26,10 @@ pub(crate) enum BackupCommand {
     /// Creates a new data directory from a continuous backup (point-in-time recovery)
     #[command(override_usage = "restore <url> --data-dir {output dir} [options]")]
     Restore(BackupRestore),
-    /// Declares that the cluster of a generation or branch is gone, so that it is only restored by name
-    #[command(override_usage = "retire <url> {--generation N | --branch ID} [options]")]
+    /// Declares that a cluster, or that of a generation or branch, is gone, so that it is only restored by name
+    #[command(
+        override_usage = "retire <url> {--cluster-id ID | --generation N | --branch ID} [options]"
+    )]
     Retire(BackupRetire),
     /// Restores a point in time into a temporary directory, to show that it can be restored
     #[command(override_usage = "verify <url> [options]")]

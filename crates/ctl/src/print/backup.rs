@@ -53,6 +53,10 @@ impl BackupWindows {
         let fork = fork.map_or_else(String::new, |at| {
             format!(", forked after revision {}", at.revision)
         });
+        let unconfirmed = match descent.replaced_tips().contains(&head) {
+            true => "; not confirmed by `backup retire`",
+            false => "",
+        };
         let (first, last) = (window.first(), window.last());
         let files = window.full_backups().iter().chain(window.logs());
         self.windows.push(Row {
@@ -77,7 +81,7 @@ impl BackupWindows {
                 (true, true) => "retired",
                 (true, false) => "current",
             },
-            descent: format!("{beginning}{elsewhere}{fork}"),
+            descent: format!("{beginning}{elsewhere}{fork}{unconfirmed}"),
         });
     }
 }

@@ -26,7 +26,8 @@ pub(super) fn run(args: &BackupList, session: &mut Session<'_, '_>) -> Result<()
         .terminal
         .announce("listing the files of the backup")?;
     let mut windows = BackupWindows::default();
-    for cluster in reading::clusters(&archive, &args.bucket)? {
+    let (found, named) = reading::clusters(&archive, &args.bucket)?;
+    for cluster in named.map_or(found, |named| vec![named]) {
         let catalog = archive.catalog(cluster)?;
         catalog
             .windows()

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use ferrod_archive::internal::LineSelector;
+use ferrod_archive::internal::{ClusterChoice, LineSelector};
 use ferrod_archive::{Archive, BucketAccess, Target};
 use ferrod_migrate::internal::{ScratchDatabase, raised_alarms};
 use ferrod_mvcc::KeyRange;
@@ -46,8 +46,11 @@ fn warn_of_trouble(archive: &Archive) {
     });
 }
 
-/// The clusters that the flags mean: the named one, or else all. There is at least one.
-pub(super) fn clusters(archive: &Archive, flags: &BucketFlags) -> Result<Vec<u64>, Error> {
+/// The clusters at the URL, of which there is at least one, and the one that the flags name.
+pub(super) fn clusters(
+    archive: &Archive,
+    flags: &BucketFlags,
+) -> Result<(Vec<u64>, Option<u64>), Error> {
     let named = flags.cluster_id.as_deref();
     let (meanings, found) = (named.map(cluster_ids).transpose()?, archive.clusters()?);
     let meant = meanings.into_iter().flatten().find(|id| found.contains(id));
@@ -56,8 +59,7 @@ pub(super) fn clusters(archive: &Archive, flags: &BucketFlags) -> Result<Vec<u64
             "there is no backup at this URL: give the same one as in the cluster's --backup-url, and wait for its first full backup"
                 .to_owned(),
         )),
-        (None, _) => Ok(found),
-        (_, Some(id)) => Ok(vec![id]),
+        (None, _) | (_, Some(_)) => Ok((found, meant)),
         (Some(text), None) => Err(Error::Failed(format!(
             "there is no backup of cluster {text} at this URL, only of {}",
             hexadecimal(&found)
@@ -137,12 +139,28 @@ impl<'f> Reading<'f> {
         terminal: &mut Terminal<'_>,
     ) -> Result<Replay, Error> {
         terminal.announce("listing the files of the backup")?;
-        let cluster = cluster(&self.archive, self.bucket, self.preferred)?;
+        let (found, named) = clusters(&self.archive, self.bucket)?;
+        let ClusterChoice { cluster, doubt } = match self
+            .preferred
+            .filter(|id| named.is_none() && found.contains(id))
+        {
+            Some(cluster) => ClusterChoice {
+                cluster,
+                doubt: None,
+            },
+            None => self.archive.choose_cluster(
+                &found,
+                named,
+                self.selector.followed.map(|it| it.cluster),
+            )?,
+        };
         let mut selector = self.selector.clone();
         if self.preferred != Some(cluster) {
             selector.writers.clear();
         }
-        let source = ClusterBackup::of_line(self.archive.clone(), cluster, selector);
+        let is_guess = selector.generation.is_none() && selector.writers.is_empty();
+        let source =
+            ClusterBackup::of_line(self.archive.clone(), cluster, named.is_some(), selector);
         // The size is known with the first report.
         let (mut idle, mut progress) = (Some(&mut *terminal), None);
         let replay = Replay::to(source, self.target, database, &mut |done, total| {
@@ -157,6 +175,12 @@ impl<'f> Reading<'f> {
             progress.end();
         }
         let replay = replay?;
+        for warning in doubt
+            .iter()
+            .chain(replay.guesses().iter().filter(|_| is_guess))
+        {
+            terminal.complain(format_args!("Warning: {warning}\n"))?;
+        }
         for fault in replay.passed_over() {
             terminal.complain(format_args!(
                 "Warning: {fault}; an older full backup was used instead\n"
@@ -187,22 +211,6 @@ impl<'f> Reading<'f> {
             ))?;
         }
         Ok(replay)
-    }
-}
-
-/// The only cluster that the flags mean, or else the preferred one.
-pub(super) fn cluster(
-    archive: &Archive,
-    flags: &BucketFlags,
-    preferred: Option<u64>,
-) -> Result<u64, Error> {
-    match (&clusters(archive, flags)?[..], preferred) {
-        ([only], _) => Ok(*only),
-        (several, Some(preferred)) if several.contains(&preferred) => Ok(preferred),
-        (several, _) => Err(Error::Failed(format!(
-            "this URL has backups of several clusters ({}): see `backup list`, and choose one with --cluster-id",
-            hexadecimal(several)
-        ))),
     }
 }
 

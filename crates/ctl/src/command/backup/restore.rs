@@ -1,7 +1,6 @@
 //! `backup restore`, and `backup verify`, which restores into a temporary database.
 
-use ferrod_archive::Generation;
-use ferrod_archive::internal::Position;
+use ferrod_archive::internal::{Position, retire_command};
 use ferrod_datadir::internal::RestoredFrom;
 use ferrod_migrate::Restore;
 use ferrod_replay::Replay;
@@ -38,14 +37,28 @@ pub(super) fn run(args: &BackupRestore, terminal: &mut Terminal<'_>) -> Result<(
     if args.follow {
         (replay, doubt) =
             standby::follow(replay, !reading.archive.is_directory(), &signals, terminal)?;
-        followed.extend(replay.followed().iter().map(|it| (it.number, it.nonce)));
+        let head = replay.position().folder;
+        followed.push((head.number, head.nonce));
     }
     let position = replay.position().to_string();
     RestoredFrom { position, followed }.write(restore.directory().member())?;
     let (moment, dir) = (reading::describe(&replay), member.dirs.data_dir.display());
+    let source = replay.generation().cluster;
+    let retire = replay.replaces().map(|flag| {
+        retire_command(
+            &reading.archive.url,
+            source,
+            (source == member.cluster.id.0).then_some(flag),
+        )
+    });
     let revision = replay.moment().revision;
     let restored = restore.finish_in_place(replay.into_database()?, revision, &member.cluster)?;
     member.report(restored, terminal)?;
+    if let Some(retire) = retire.filter(|_| doubt.is_none()) {
+        terminal.complain(format_args!(
+            "If the restored cluster replaces its source for good, run {retire} once it has a backup at this URL\n"
+        ))?;
+    }
     match doubt {
         None => Ok(terminal.say(format_args!("Restored {moment} in {dir}"))?),
         Some(doubt) => Err(Error::Failed(format!(
@@ -64,7 +77,7 @@ fn begin(
 ) -> Result<(Restore, Replay), Error> {
     let member_dir = member.dirs.member_dir();
     let note = RestoredFrom::of_unused_standby(&member_dir).filter(|_| follows);
-    let Some((last, note)) = note.and_then(|it| Some((Position::parse(&it.position)?, it))) else {
+    let Some(last) = note.and_then(|it| Position::parse(&it.position)) else {
         let restore = member.begin().map_err(|error| match follows && member_dir.exists() {
             true => Error::Failed(format!(
                 "{error}; a directory cannot follow again if a member has used it, or if it was not made with --follow"
@@ -74,22 +87,12 @@ fn begin(
         let replay = reading.replay(restore.create_database()?, terminal)?;
         return Ok((restore, replay));
     };
-    let folder = |(number, nonce)| Generation {
-        number,
-        nonce,
-        ..last.folder
-    };
-    reading.selector.followed = note.followed.into_iter().map(folder).collect();
+    reading.selector.followed = Some(last.folder);
     let restore = member.begin_beside_standby()?;
     let replay = reading.replay(restore.create_database()?, terminal)?;
-    if replay.moment().revision < last.moment.revision {
-        return Err(Error::Failed(format!(
-            "the standby has {}, and the backup only {}: to follow it nevertheless, remove {}",
-            last.moment,
-            reading::describe(&replay),
-            member.dirs.data_dir.display()
-        )));
-    }
+    reading
+        .archive
+        .check_leaving(last, replay.position().folder)?;
     restore.directory().remove_standby()?;
     Ok((restore, replay))
 }

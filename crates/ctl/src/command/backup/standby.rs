@@ -17,7 +17,8 @@ const STUCK_PAUSE_MAX: Duration = Duration::from_secs(60);
 const LINE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Applies what the cluster writes until a signal comes, and then what is left. A bucket that is away
-/// then must not keep the standby from starting. Also returns why its line is in doubt, if it is.
+/// then must not keep the standby from starting. Also returns why a restore would give another
+/// state, if that is known.
 pub(super) fn follow(
     mut replay: Replay,
     backs_off: bool,
@@ -30,8 +31,8 @@ pub(super) fn follow(
         "Following from {}; SIGINT or SIGTERM completes the directory",
         reading::describe(&replay)
     ));
-    let (mut pause, mut silence, mut doubt) = (PAUSE_MIN, Duration::ZERO, None);
-    let (mut reported, mut logged, mut others) = (None, replay.position(), 0);
+    let (mut pause, mut silence) = (PAUSE_MIN, Duration::ZERO);
+    let (mut reported, mut logged, mut warned) = (None, replay.position(), replay.guesses().len());
     loop {
         let is_last = signals.wait(pause);
         let before = replay.position();
@@ -41,26 +42,22 @@ pub(super) fn follow(
         if backs_off {
             pause = next_pause(pause, replay.position() != before, behind.is_some());
         }
-        if std::mem::replace(&mut others, replay.other_lines().len()) < others || is_last {
-            for line in replay.other_lines() {
-                say(format!(
-                    "Warning: not following a cluster with the same ID, which may be a copy or have begun again without its data: {line}"
-                ));
-            }
-        }
-        match &behind {
-            None => doubt = None,
-            Some(ferrod_replay::Error::Archive(ferrod_archive::Error::Uncertain(text))) => {
-                doubt = Some(text.clone());
-            }
-            Some(_) => {}
+        let others = replay.other_lines().iter().map(|line| format!(
+            "not following a cluster with the same ID, which may be a copy or have begun again without its data: {line}"
+        ));
+        let warnings = Vec::from_iter(others.chain(replay.guesses().iter().cloned()));
+        if std::mem::replace(&mut warned, warnings.len()) < warned || is_last {
+            warnings
+                .iter()
+                .for_each(|warning| say(format!("Warning: {warning}")));
         }
         // The same failure has other times and names in each try.
         let kind = behind.as_ref().map(std::mem::discriminant);
         let is_news = std::mem::replace(&mut reported, kind) != kind
-            || replay.generation().number != logged.folder.number;
+            || replay.generation().number != logged.folder.number
+            || replay.generation().cluster != logged.folder.cluster;
         let (is_due, at) = (silence >= LINE_INTERVAL, reading::describe(&replay));
-        let line = match behind {
+        let line = match &behind {
             Some(error) if is_news || is_due || is_last => {
                 Some(format!("Warning: stuck at {at}: {error}"))
             }
@@ -74,6 +71,9 @@ pub(super) fn follow(
             (logged, silence) = (replay.position(), Duration::ZERO);
         }
         if is_last {
+            let doubt = behind
+                .filter(|_| replay.is_behind())
+                .map(|error| error.to_string());
             return Ok((replay, doubt));
         }
     }
