@@ -65,6 +65,19 @@ groups:
         annotations:
           summary: "The members of {{ $labels.job }} do not follow the members file: {{ $labels.reason }}"
           description: A lost member may not be replaced. "ferroctl doctor" says what to do.
+      - alert: FerrodMembersDiffer
+        expr: max by (job) (ferrod_autopilot_differences) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The members of {{ $labels.job }} are not those of the members file"
+          description: A listed member may never have started. "ferroctl doctor" names the differences.
+      - alert: FerrodMemberReplaced
+        expr: max by (job) (ferrod_autopilot_recent_replacements) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A member of {{ $labels.job }} was replaced in the last day"
+          description: Check that its volume is mounted before you restart another. "ferroctl doctor" names it.
       - alert: FerrodNoLeader
         expr: (etcd_server_has_leader or last_over_time(etcd_server_has_leader[45s])) == 0
         for: 1m

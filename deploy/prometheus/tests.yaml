@@ -327,3 +327,20 @@ tests:
           - labels: ALERTS{alertname="FerrodAutopilotBlocked", alertstate="firing", job="ferrod", reason="files-differ", severity="warning"}
             value: 1
       - {expr: ALERTS, eval_time: 10m, exp_samples: []}
+
+  - name: a member is replaced, and a listed one never starts
+    interval: 1m
+    input_series:
+      - {series: 'ferrod_autopilot_recent_replacements{job="ferrod", instance="m1"}', values: 1x9 0x30}
+      - {series: 'ferrod_autopilot_differences{job="ferrod", instance="m1"}', values: 1x40}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodMemberReplaced", alertstate="firing", job="ferrod", severity="warning"}
+            value: 1
+      - expr: ALERTS
+        eval_time: 35m
+        exp_samples:
+          - labels: ALERTS{alertname="FerrodMembersDiffer", alertstate="firing", job="ferrod", severity="warning"}
+            value: 1

@@ -35,7 +35,7 @@ use tokio::sync::oneshot;
 
 use report::Report;
 pub use requests::FullRequests;
-use shipper::Shipper;
+use shipper::{Shipper, Stop};
 pub use succession::MemberStart;
 
 /// How long a member that stops waits for the bucket.
@@ -86,7 +86,7 @@ impl Shared {
 /// The continuous backup of a member, which runs until this is dropped.
 pub struct Shipping {
     shared: Arc<Shared>,
-    stop: mpsc::Sender<()>,
+    stop: mpsc::Sender<Stop>,
     /// Closed when the threads have ended.
     ended: oneshot::Receiver<()>,
 }
@@ -162,9 +162,23 @@ impl Shipping {
         }
     }
 
+    /// Does what still needs a running member. Returns `None` if the bucket has taken too long.
+    #[doc(hidden)]
+    pub async fn settle(self) -> Option<Shipping> {
+        let (working, done) = oneshot::channel();
+        let _ended_already = self.stop.send(Stop::Soon(working));
+        if tokio::time::timeout(FINISH_TIMEOUT, done).await.is_ok() {
+            return Some(self);
+        }
+        tracing::warn!("stopping before the continuous backup is complete");
+        self.shared.archive.cancel();
+        self.finish().await;
+        None
+    }
+
     /// Ships what is left, unless the bucket takes too long.
     pub async fn finish(mut self) {
-        let _ended_already = self.stop.send(());
+        let _ended_already = self.stop.send(Stop::Now);
         if tokio::time::timeout(FINISH_TIMEOUT, &mut self.ended)
             .await
             .is_err()

@@ -6,6 +6,7 @@
 //! written to a file of this member that ends with `.part`, and gets its name when it is complete,
 //! verified and durable.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -16,10 +17,11 @@ use ferrod_config::ids::ClusterId;
 use ferrod_env::files::{OwnerOnly as _, drop_cache, sync_dir};
 use ferrod_gotext::format_size;
 use ferrod_node::MemberId;
-use ferrod_snapshot::{Backup, BackupVerifier};
+use ferrod_snapshot::{Backup, BackupVerifier, setbacks};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use parking_lot::Mutex;
 
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
 pub(super) const SUFFIX: &str = ".db";
@@ -37,6 +39,7 @@ pub(super) struct BackupDirectory {
     /// The beginning of all file names of this cluster.
     prefix: String,
     part: PathBuf,
+    reported: Mutex<BTreeSet<PathBuf>>,
 }
 
 /// A complete backup.
@@ -72,6 +75,7 @@ impl BackupDirectory {
             path: path.to_owned(),
             part: path.join(format!("{prefix}{member}.part")),
             prefix,
+            reported: Mutex::default(),
         }
     }
 
@@ -99,7 +103,23 @@ impl BackupDirectory {
         now: SystemTime,
     ) -> Result<Option<BackupFile>, BackupError> {
         let mut files = self.files(now)?;
-        for file in &files[..count_old(&files, keep, interval)] {
+        let old = &files[..count_old(&files, keep, interval)];
+        let setbacks = match old {
+            [] => Vec::new(),
+            _ => setbacks(files.iter().map(|file| &*file.path)),
+        };
+        for file in old {
+            if setbacks
+                .as_flattened()
+                .iter()
+                .any(|(path, _)| *path == file.path)
+            {
+                self.report_kept(
+                    &file.path,
+                    "the revision falls here, so the cluster was emptied or set back; if you delete the file on one side of the fall, the other goes too",
+                );
+                continue;
+            }
             let path = file.path.display();
             match remove(&file.path) {
                 Ok(()) => tracing::info!(%path, "removed an old backup"),
@@ -109,7 +129,35 @@ impl BackupDirectory {
                 }
             }
         }
+        if let Some(expired) = old.last() {
+            self.report_other_clusters(expired.time);
+        }
         Ok(files.pop())
+    }
+
+    /// Names the last file of each other cluster that has written nothing since this time.
+    fn report_other_clusters(&self, since: SystemTime) {
+        let entries = fs::read_dir(&self.path).into_iter().flatten().flatten();
+        let names = BTreeSet::from_iter(entries.flat_map(|entry| entry.file_name().into_string()));
+        let others = names
+            .iter()
+            .filter(|name| name.starts_with("ferrod-") && !name.starts_with(&self.prefix));
+        let newest = BTreeMap::from_iter(others.filter_map(|name| {
+            let (cluster, time) = name.rsplit_once('-')?;
+            Some((cluster, (name, parse_time(time)?)))
+        }));
+        for (name, _) in newest.values().filter(|(_, time)| *time <= since) {
+            self.report_kept(
+                &self.path.join(name),
+                "it and those before it are of another cluster ID",
+            );
+        }
+    }
+
+    fn report_kept(&self, path: &Path, reason: &str) {
+        if self.reported.lock().insert(path.to_owned()) {
+            tracing::warn!(path = %path.display(), reason, "keeping an old backup; delete it when nobody needs it");
+        }
     }
 
     /// All complete backups, the oldest first.
@@ -119,7 +167,9 @@ impl BackupDirectory {
         for entry in fs::read_dir(&self.path).map_err(&read)? {
             let entry = entry.map_err(&read)?;
             let name = entry.file_name();
-            let time = name.to_str().and_then(|name| self.time_of(name));
+            let time = name
+                .to_str()
+                .and_then(|name| parse_time(name.strip_prefix(&self.prefix)?));
             let Some(time) = time.filter(|time| *time <= now) else {
                 continue;
             };
@@ -136,13 +186,6 @@ impl BackupDirectory {
         }
         files.sort();
         Ok(files)
-    }
-
-    fn time_of(&self, name: &str) -> Option<SystemTime> {
-        let time = name.strip_prefix(&self.prefix)?.strip_suffix(SUFFIX)?;
-        let time = DateTime::strptime(TIME_FORMAT, time).ok()?;
-        let time = time.to_zoned(TimeZone::UTC).ok()?;
-        Some(time.timestamp().into())
     }
 
     /// Writes, verifies and names a backup that was begun at `time`. After an error nothing is left
@@ -196,6 +239,11 @@ impl BackupDirectory {
             bytes,
         })
     }
+}
+
+fn parse_time(end_of_name: &str) -> Option<SystemTime> {
+    let time = DateTime::strptime(TIME_FORMAT, end_of_name.strip_suffix(SUFFIX)?).ok()?;
+    Some(time.to_zoned(TimeZone::UTC).ok()?.timestamp().into())
 }
 
 fn check_space(needed: u64, free: u64) -> Result<(), BackupError> {

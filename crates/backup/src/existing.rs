@@ -5,6 +5,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use ferrod_archive::Archive;
+use ferrod_archive::internal::retire_command;
 use ferrod_config::{Config, ContinuousBackup};
 use ferrod_logging::error_chain;
 
@@ -32,17 +33,21 @@ pub async fn find_backups(config: &Config) -> Result<Option<String>, String> {
     Ok((!clusters.is_empty()).then(|| settings.url.clone()))
 }
 
-/// The highest revision at which a current line of this cluster's continuous backup ends.
+/// The highest revision at which a current line of this cluster's continuous backup ends, and the command
+/// that retires that line.
 ///
 /// # Errors
 /// Why the bucket cannot be read.
 pub async fn newest_revision(
     settings: &ContinuousBackup,
     cluster: u64,
-) -> Result<Option<i64>, String> {
+) -> Result<Option<(i64, String)>, String> {
     let descent = read_bucket(settings, move |archive| archive.descent(cluster)).await?;
     let tips = descent.active_tips().into_iter();
-    Ok(tips.map(|tip| descent.log_end(tip).moment.revision).max())
+    let retire = |tip| retire_command(&settings.url, cluster, Some(&descent.flag(tip)));
+    Ok(tips
+        .map(|tip| (descent.log_end(tip).moment.revision, retire(tip)))
+        .max())
 }
 
 fn has_backups(dir: &Path) -> io::Result<bool> {

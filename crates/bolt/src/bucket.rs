@@ -36,6 +36,16 @@ impl<'a> Bucket<'a> {
             walk: Walk::new(self.database, self.content.clone()),
         }
     }
+
+    /// The highest key. Reads one page of each level.
+    #[doc(hidden)]
+    pub fn last_key(&self) -> Result<Option<Bytes>, Error> {
+        let mut walk = Walk::new(self.database, self.content.clone());
+        while let Some(child) = walk.levels.pop().and_then(|mut level| level.next_back()) {
+            walk.enter(child.page)?;
+        }
+        Ok(walk.leaf.next_back().map(|entry| entry.key))
+    }
 }
 
 impl Content {

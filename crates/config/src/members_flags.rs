@@ -14,7 +14,7 @@ use crate::url::MemberUrl;
 /// Reads the file, if there is one, and derives defaults from the entry of this member.
 ///
 /// # Errors
-/// If the file is invalid, or does not fit the flags.
+/// If the file does not fit the flags, or is invalid and this member has never run with a valid one.
 pub(crate) fn settle(
     settings: &mut FlagSettings,
     read_file: fn(&Path) -> io::Result<Vec<u8>>,
@@ -27,12 +27,23 @@ pub(crate) fn settle(
         return Err("--force-new-cluster cannot be used with --members-file: start without it, and run `ferroctl cluster recover`".to_owned());
     }
     let path = Path::new(&settings.options.members_file);
-    let file = MembersFile::parse(path, read_file(path))?;
     if !settings.is_given("name") {
         let host = gethostname::gethostname();
         settings.options.name = host.to_string_lossy().split('.').take(1).collect();
     }
     let former = former_url(&settings.options, read_file);
+    let file = match (MembersFile::parse(path, read_file(path)), &former) {
+        // A member with data knows its cluster. It changes nothing until the file is mended, and reports that.
+        (Err(_), Some(url)) => MembersFile {
+            path: path.to_owned(),
+            voters: 1,
+            replace_after: None,
+            avoid_leader: [].into(),
+            paused: true,
+            members: [(settings.options.name.clone(), url.clone())].into(),
+        },
+        (file, _) => file?,
+    };
     derive_urls(settings, &file, former)?;
     let is_ignored = |flag: &&&str| {
         ["initial-cluster", "discovery"]

@@ -56,6 +56,12 @@ pub enum FindingId {
     EndpointDown,
     Waiting,
     MembersFile,
+    /// The members are not those of the members file.
+    MembersDiffer,
+    /// A member was replaced in the last day.
+    Replaced,
+    /// Nobody compacts the history.
+    NoCompaction,
     Lag,
     SlowDisk,
     SlowNetwork,

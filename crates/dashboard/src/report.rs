@@ -32,6 +32,8 @@ pub struct Report {
     pub supported_level: u32,
     pub db_bytes: u64,
     pub db_used_bytes: u64,
+    /// At least so many revisions are overwritten, if nobody seems to compact them.
+    pub neglected_revisions: u64,
     /// Negative without a quota, and 0 if it is not known.
     pub quota_bytes: i64,
     pub quotas: Option<QuotaReport>,
@@ -86,6 +88,10 @@ pub struct AutopilotReport {
     pub file_error: Option<String>,
     /// How many the file asks for.
     pub voters: usize,
+    /// How the members differ from the file.
+    pub differences: Vec<String>,
+    /// The former ids and the names of those that were replaced in the last day.
+    pub replaced: Vec<(String, String)>,
 }
 
 /// The quotas by prefix and of memory.
@@ -129,6 +135,8 @@ pub struct BackupReport {
     pub checked_time: i64,
     pub defects: u64,
     pub other_lines: i64,
+    /// Histories that a restore has replaced, and that no operator has retired.
+    pub unconfirmed_lines: i64,
     pub error: Option<String>,
     pub error_time: i64,
     /// `None` once the error is over.

@@ -189,7 +189,9 @@ pub fn is_half(dirs: &Directories) -> Result<bool, Error> {
 }
 
 fn is_ours(dirs: &Directories) -> Result<bool, Error> {
-    Ok(owner::is_noted(&dirs.member_dir()) || has_backend(&dirs.backend_dir())?)
+    Ok(owner::is_noted(&dirs.member_dir())
+        || crate::linked::has_layout_2(&dirs.member_dir())
+        || has_backend(&dirs.backend_dir())?)
 }
 
 pub(crate) fn make(dir: &Path) -> Result<(), Error> {

@@ -26,8 +26,15 @@ pub(super) fn refuse_etcds_data(dirs: &Directories, is_ours: bool) -> Result<(),
     let snap = layout::etcd_snap_dir(&dirs.member_dir());
     let database = layout::etcd_database(&dirs.member_dir());
     if is_ours {
-        if !has_served(&snap, &database, &wal) {
+        if placeholder::is_link(&dirs.member_dir()) || !has_served(&snap, &database, &wal) {
             return Ok(());
+        }
+        if crate::linked::is_current(&dirs.member_dir()) {
+            return Err(Error::Unfit(format!(
+                "{} is the database of this member, and a backup was copied over it: replace the member, or use that file with \
+                 `ferroctl snapshot restore` and a new directory",
+                database.display()
+            )));
         }
         return Err(Error::Unfit(format!(
             "{dir} has data of ferrod, and etcd has since served there, too: to go on with ferrod's data and without what etcd has \
@@ -76,7 +83,7 @@ pub(super) fn refuse_half_converted(dirs: &Directories) -> Result<(), Error> {
 /// If the system reports an error.
 pub fn clear_snap_folder(member_dir: &Path) -> io::Result<()> {
     let snap = layout::etcd_snap_dir(member_dir);
-    if !snap.is_dir() || placeholder::exists(member_dir) || fs::remove_dir(&snap).is_ok() {
+    if !snap.is_dir() || placeholder::stands_in(member_dir) || fs::remove_dir(&snap).is_ok() {
         return Ok(());
     }
     let names = (1_u32..).map(|number| member_dir.join(format!("snap.etcd-{number}")));

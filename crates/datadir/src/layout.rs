@@ -2,11 +2,11 @@
 //!
 //! ```text
 //! DATA_DIR/
-//!   ferrod.lock
 //!   member/
+//!     ferrod.lock    beside `member` in layout 1
 //!     db/        the generations of the database
 //!     wal/       the log, unless it has a directory of its own; with another ferrod.lock
-//!     snap/db    a placeholder for etcd's database, which start scripts look for
+//!     snap/db    a hard link to the database; a placeholder in layout 1
 //!     identity, boots, ...    small files, named by the constants below
 //! ```
 
@@ -85,6 +85,12 @@ pub const FORCING: &str = "forcing";
 /// In `member`: its last entry in the members file, as one line `NAME=URL`.
 #[doc(hidden)]
 pub const LISTED_AS: &str = "listed-as";
+/// In `member`: exists if the directory has layout 2.
+#[doc(hidden)]
+pub const LAYOUT: &str = "layout";
+/// In `member`: the members that were replaced lately.
+#[doc(hidden)]
+pub const REPLACED: &str = "replaced";
 /// In `member`: the keys that are written through `/v2` and `/kv`.
 pub const HTTP_KEYS: &str = "http-keys";
 

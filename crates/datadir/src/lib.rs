@@ -31,6 +31,8 @@ pub mod internal;
 #[cfg(feature = "files")]
 pub mod level_file;
 #[cfg(feature = "files")]
+mod linked;
+#[cfg(feature = "files")]
 mod lock;
 #[cfg(feature = "files")]
 mod new_data_dir;

@@ -9,6 +9,7 @@ use ferrod_env::files::OwnerOnly as _;
 use crate::directories::Directories;
 use crate::error::Error;
 use crate::layout::{self, LOCK_FILE};
+use crate::linked::lock_file;
 
 /// Holds the lock on a directory while it exists.
 #[derive(Debug)]
@@ -22,7 +23,7 @@ impl DirLock {
     /// # Errors
     /// If the system reports an error.
     pub fn exclusive(dir: &Path) -> Result<Option<DirLock>, Error> {
-        let path = dir.join(LOCK_FILE);
+        let path = lock_file(dir);
         let file = OpenOptions::new()
             .create(true)
             .truncate(false)
@@ -30,7 +31,8 @@ impl DirLock {
             .owner_only()
             .open(&path);
         let file = file.map_err(|error| Error::file("open", &path, error))?;
-        DirLock::of(file.try_lock(), file, &path)
+        // Its holder may just have moved the file.
+        Ok(DirLock::of(file.try_lock(), file, &path)?.filter(|_| lock_file(dir) == path))
     }
 
     /// Locks a directory for reading. Needs no right to write, and creates no file. Returns `None` if
@@ -39,7 +41,7 @@ impl DirLock {
     /// # Errors
     /// If the system reports an error.
     pub fn shared(dir: &Path) -> Result<Option<DirLock>, Error> {
-        let path = dir.join(LOCK_FILE);
+        let path = lock_file(dir);
         match File::open(&path) {
             Ok(file) => DirLock::of(file.try_lock_shared(), file, &path),
             // No server has used this directory at this place.
@@ -68,7 +70,7 @@ impl DirLock {
 pub fn held_lock(dirs: &Directories) -> Option<PathBuf> {
     let is_held = |file: File| matches!(file.try_lock(), Err(TryLockError::WouldBlock));
     let files = [
-        dirs.data_dir.join(LOCK_FILE),
+        lock_file(&dirs.data_dir),
         dirs.wal_dir().join(LOCK_FILE),
         layout::etcd_database(&dirs.member_dir()),
     ];

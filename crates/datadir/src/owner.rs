@@ -31,8 +31,19 @@ struct Owner {
 ///
 /// # Errors
 /// If the file cannot be written.
-pub(super) fn note(member_dir: &Path, identity: Identity) -> Result<(), Error> {
+pub fn note(member_dir: &Path, identity: Identity) -> Result<(), Error> {
     write(member_dir, identity).map_err(|source| failed("note", member_dir, source))
+}
+
+/// When the owner was last noted, in milliseconds since 1970. A copy may have a later time.
+#[must_use]
+pub fn owned_since(member_dir: &Path) -> Option<u64> {
+    let time = FILE.path(member_dir).metadata().ok()?.modified().ok()?;
+    time.duration_since(std::time::UNIX_EPOCH)
+        .ok()?
+        .as_millis()
+        .try_into()
+        .ok()
 }
 
 /// Whether a member of ferrod has this directory.

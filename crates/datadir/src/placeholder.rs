@@ -1,4 +1,4 @@
-//! The file `member/snap/db`, which stands where etcd has its database.
+//! The file `member/snap/db`, which stands where etcd has its database until that is a link (`linked.rs`).
 //!
 //! Start scripts take a directory without this file for empty, and then wipe it or register the member
 //! anew. etcd must not be able to open it, or it would serve an empty store. And earlier releases of
@@ -19,6 +19,7 @@ use std::path::Path;
 
 use ferrod_bolt::page::{BucketHeader, LEAF, META, Meta, NO_FREELIST, PageHeader};
 use ferrod_env::files::{OwnerOnly as _, exchange, sync_dir};
+use ferrod_mvcc::backend::Lmdb;
 
 use crate::layout;
 
@@ -45,12 +46,31 @@ pub(crate) fn exists(member_dir: &Path) -> bool {
     is_placeholder(&layout::etcd_database(member_dir))
 }
 
+/// Whether `snap/db` is the link, or was until a copy or damage. What has the format of etcd is not.
+pub(crate) fn is_link(member_dir: &Path) -> bool {
+    let link = layout::etcd_database(member_dir);
+    let is_bolt = || {
+        !matches!(
+            ferrod_bolt::Database::open(&link),
+            Err(ferrod_bolt::Error::Meta(_))
+        )
+    };
+    member_dir.join(layout::LAYOUT).exists()
+        && link.is_file()
+        && (Lmdb::is_data_file(&link) || !(exists(member_dir) || is_bolt()))
+}
+
+/// Whether that name is taken by the placeholder or the link.
+pub(crate) fn stands_in(member_dir: &Path) -> bool {
+    exists(member_dir) || is_link(member_dir)
+}
+
 /// Writes the placeholder, durably. A plain file `snap` gives way, and a database of etcd never does.
 ///
 /// # Errors
 /// If the system reports an error.
 pub fn write_placeholder(member_dir: &Path) -> io::Result<()> {
-    if exists(member_dir) {
+    if stands_in(member_dir) {
         return Ok(());
     }
     let (snap, built) = (layout::etcd_snap_dir(member_dir), member_dir.join(BUILT));
@@ -84,10 +104,14 @@ pub fn remove_placeholder(member_dir: &Path) -> io::Result<()> {
 }
 
 fn write_in(snap: &Path) -> io::Result<()> {
-    let (built, path) = (snap.join("db.tmp"), snap.join("db"));
-    if fs::exists(&path)? {
-        return Err(io::ErrorKind::AlreadyExists.into());
+    match fs::exists(snap.join("db"))? {
+        true => Err(io::ErrorKind::AlreadyExists.into()),
+        false => replace_in(snap),
     }
+}
+
+pub(crate) fn replace_in(snap: &Path) -> io::Result<()> {
+    let (built, path) = (snap.join("db.tmp"), snap.join("db"));
     let mut file = OpenOptions::new()
         .write(true)
         .create(true)

@@ -1,10 +1,11 @@
 //! Keeps the data of a removed member under another name, so that a new member can take its place.
 //!
 //! `member` becomes `member.removing-N` first, and `member.removed-N` last. In between, a separate log
-//! moves into a folder of that name inside its own directory, which is often a mount point. Nothing
-//! deletes these folders.
+//! moves into a folder of that name inside its own directory, which is often a mount point. If
+//! `member` is one too, both names are inside it. Nothing deletes these folders.
 
 use std::fs;
+use std::io::ErrorKind::{CrossesDevices, ResourceBusy};
 use std::path::{Path, PathBuf};
 
 use ferrod_env::files::sync_dir;
@@ -12,24 +13,32 @@ use ferrod_env::files::sync_dir;
 use crate::claim::{lock, make};
 use crate::directories::Directories;
 use crate::error::Error;
-use crate::layout::{REMOVED, REMOVING};
+use crate::layout::{LOST_AND_FOUND, REMOVED, REMOVING};
 
 /// Sets the data aside, and returns where they are. Nobody may have the directories open.
 ///
 /// # Errors
 /// If they are in use, or the system refuses. [`finish_setting_aside`] then continues.
 pub fn set_aside(dirs: &Directories) -> Result<PathBuf, Error> {
-    // Only the log may be left.
-    make(&dirs.member_dir())?;
+    let (member, wal) = (dirs.member_dir(), dirs.wal_dir());
     let _lock = lock("data", &dirs.data_dir)?;
-    let taken = numbers(&dirs.data_dir, REMOVED).chain(numbers(&dirs.wal_dir(), REMOVED));
-    let number = taken.max().unwrap_or(0).saturating_add(1);
-    rename(
-        &dirs.member_dir(),
-        &dirs.data_dir.join(format!("{REMOVING}{number}")),
-    )?;
-    sync(&dirs.data_dir)?;
-    finish(dirs, number)
+    let taken = [&dirs.data_dir, &member, &wal].map(|dir| numbers(dir, REMOVED));
+    let number = taken
+        .into_iter()
+        .flatten()
+        .max()
+        .unwrap_or(0)
+        .saturating_add(1);
+    let name = format!("{REMOVING}{number}");
+    let place = match fs::rename(&member, dirs.data_dir.join(&name)) {
+        Ok(()) => &dirs.data_dir,
+        Err(error) if matches!(error.kind(), ResourceBusy | CrossesDevices) => {
+            make(&member.join(name)).map(|()| &member)?
+        }
+        Err(error) => return Err(Error::file("rename", &member, error)),
+    };
+    sync(place)?;
+    finish(dirs, place, number)
 }
 
 /// Completes what a crash has interrupted, if anything.
@@ -37,42 +46,52 @@ pub fn set_aside(dirs: &Directories) -> Result<PathBuf, Error> {
 /// # Errors
 /// As [`set_aside`].
 pub fn finish_setting_aside(dirs: &Directories) -> Result<(), Error> {
-    let number = numbers(&dirs.data_dir, REMOVING).next();
     // If somebody has put a member there since, the log is that member's.
-    if let Some(number) = number.filter(|_| !dirs.member_dir().exists()) {
+    let place = Some(dirs.member_dir())
+        .filter(|member| member.exists())
+        .unwrap_or_else(|| dirs.data_dir.clone());
+    if let Some(number) = numbers(&place, REMOVING).next() {
         let _lock = lock("data", &dirs.data_dir)?;
-        finish(dirs, number)?;
+        finish(dirs, &place, number)?;
     }
     Ok(())
 }
 
-fn finish(dirs: &Directories, number: u64) -> Result<PathBuf, Error> {
+fn finish(dirs: &Directories, place: &Path, number: u64) -> Result<PathBuf, Error> {
     let (name, wal) = (format!("{REMOVED}{number}"), dirs.wal_dir());
-    if wal.exists() {
-        move_log(&wal, &wal.join(&name))?;
+    let removing = place.join(format!("{REMOVING}{number}"));
+    if place != dirs.data_dir {
+        move_files(place, &removing, |name| {
+            ![REMOVED, REMOVING, LOST_AND_FOUND]
+                .iter()
+                .any(|it| name.starts_with(it))
+        })?;
     }
-    let kept = dirs.data_dir.join(name);
-    rename(&dirs.data_dir.join(format!("{REMOVING}{number}")), &kept)?;
-    sync(&dirs.data_dir)?;
+    if wal.exists() {
+        let _lock = lock("log", &wal)?;
+        // The operator may keep other files there.
+        move_files(&wal, &wal.join(&name), |name| {
+            [".wal", ".tmp", ".free"]
+                .iter()
+                .any(|it| name.ends_with(it))
+        })?;
+    }
+    let kept = place.join(name);
+    rename(&removing, &kept)?;
+    sync(place)?;
     Ok(kept)
 }
 
-fn move_log(wal: &Path, kept: &Path) -> Result<(), Error> {
-    let _lock = lock("log", wal)?;
+fn move_files(dir: &Path, kept: &Path, is_chosen: fn(&str) -> bool) -> Result<(), Error> {
     make(kept)?;
-    let entries = fs::read_dir(wal).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    for entry in entries.map_err(|error| Error::file("open", wal, error))? {
-        // The operator may keep other files there.
-        if entry
-            .path()
-            .extension()
-            .is_some_and(|it| it == "wal" || it == "tmp" || it == "free")
-        {
+    let entries = fs::read_dir(dir).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    for entry in entries.map_err(|error| Error::file("open", dir, error))? {
+        if is_chosen(&entry.file_name().to_string_lossy()) {
             rename(&entry.path(), &kept.join(entry.file_name()))?;
         }
     }
     sync(kept)?;
-    sync(wal)
+    sync(dir)
 }
 
 /// The numbers that follow this prefix in the names of a directory.

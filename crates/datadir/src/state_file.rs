@@ -153,10 +153,10 @@ impl StateFile {
 }
 
 /// Earlier releases ignore an unknown file with version 1. They must not ignore a verdict, a half
-/// forced cluster, or a level above theirs.
+/// forced cluster, another layout, or a level above theirs.
 fn versions_of(name: &str) -> RangeInclusive<u32> {
     match name {
-        crate::layout::DIFFERS | crate::layout::FORCING => 2..=2,
+        crate::layout::DIFFERS | crate::layout::FORCING | crate::layout::LAYOUT => 2..=2,
         crate::layout::LEVEL => 1..=2,
         _ => 1..=1,
     }

@@ -6,9 +6,9 @@ use ferrod_env::files::keep_owner;
 use ferrod_mvcc::backend::{CheckDepth, Lmdb, LmdbOptions};
 
 use crate::error::Error;
-use crate::layout::{self, LOCK_FILE};
+use crate::layout;
 use crate::lock::DirLock;
-use crate::{level_file, owner, placeholder};
+use crate::{level_file, linked, owner, placeholder};
 
 /// Address space for the database: larger than any quota.
 const QUOTA_BYTES_MAX: u64 = 1 << 40;
@@ -23,8 +23,7 @@ pub fn tool_backend_options() -> LmdbOptions {
 }
 
 /// The data directory of ferrod that a path means: the directory itself, its folder `member`, or
-/// `member/snap/db`. Guides name the last, because etcd has its database there. Beside
-/// ferrod's data, that file has none.
+/// `member/snap/db`. Guides name the last, because etcd has its database there.
 pub fn meant_by(path: &Path) -> Option<PathBuf> {
     let path = std::path::absolute(path).ok()?;
     let levels = [("", 0), ("member", 1), ("member/snap/db", 3)];
@@ -68,7 +67,7 @@ impl StoppedMember {
         };
         Ok(StoppedMember {
             backend,
-            lock_file: path.join(LOCK_FILE),
+            lock_file: linked::lock_file(path),
             _lock: DirLock::exclusive(path)?.ok_or_else(in_use)?,
         })
     }
@@ -102,6 +101,7 @@ impl Drop for StoppedMember {
     fn drop(&mut self) {
         // A command that has succeeded has done this already, and reported the error.
         let _ = self.keep_owner();
+        let _left_to_the_server = self.backend.parent().map(linked::refresh_link);
     }
 }
 
@@ -109,7 +109,7 @@ impl Drop for StoppedMember {
 #[must_use]
 pub fn not_ours(path: &Path) -> Error {
     let etcds = layout::etcd_database(&layout::member_dir(path));
-    if etcds.is_file() && !placeholder::is_placeholder(&etcds) {
+    if etcds.is_file() && !placeholder::stands_in(&layout::member_dir(path)) {
         return Error::Unfit(format!(
             "{} is a database of etcd, not of ferrod",
             etcds.display()

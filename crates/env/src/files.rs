@@ -18,7 +18,7 @@ use std::path::Path;
 
 pub(crate) use access::{read_at, write_at};
 #[doc(hidden)]
-pub use anchor::Anchor;
+pub use anchor::{Anchor, is_same_file};
 pub use drop_behind::DropBehind;
 
 /// Options with which new files or directories can be used by their owner only.

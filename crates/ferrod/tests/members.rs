@@ -178,14 +178,19 @@ fn an_interrupted_recovery_raises_the_revision_once() {
     std::fs::write(&marker, ORDERED).unwrap();
     assert!(!start(dir, &ports, 0).process.wait().unwrap().success());
     list(dir, &ports, 1, &[0]);
-    for contents in [ORDERED, RAISING] {
+    let revisions = [ORDERED, RAISING].map(|contents| {
         std::fs::write(&marker, contents).unwrap();
         let member = start(dir, &ports, 0);
         assert_eq!(member.insist("GET", "key", ""), "kept");
         let standing = insist(ports[0].1, "POST", "/autopilot/standing", "");
-        assert!(standing.contains(r#""revision":100000000"#), "{standing}");
         assert!(!marker.exists());
-    }
+        let (_, rest) = standing.split_once(r#""revision":"#).unwrap();
+        rest.split(',').next().unwrap().parse::<i64>().unwrap()
+    });
+    assert!(
+        revisions[0] > 1_000_000_000 && revisions[0] == revisions[1],
+        "{revisions:?}"
+    );
 }
 
 /// covers: M-13

@@ -47,6 +47,8 @@ pub struct ArchiveMetrics {
     pub defects_total: IntCounter,
     /// Other histories with this cluster's ID under the same URL, among which a restore must choose.
     pub other_lines: IntGauge,
+    /// Histories that a restore has replaced, and that no operator has retired.
+    pub unconfirmed_lines: IntGauge,
     error: IntGaugeVec,
     last_error: Mutex<LastError>,
 }
@@ -133,7 +135,8 @@ impl ArchiveMetrics {
                 "ferrod_backup_defects_total",
                 "Times that a file of the current window was found missing, damaged or unreadable.",
             ),
-            other_lines: r.gauge(
+unconfirmed_lines: r.gauge("ferrod_backup_unconfirmed_lines", "Histories that a restore has replaced, and that `backup retire` has not confirmed as gone."),
+other_lines: r.gauge(
                 "ferrod_backup_other_lines",
                 "Other histories with this cluster's ID under the same URL, among which a restore must choose.",
             ),

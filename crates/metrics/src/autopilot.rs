@@ -14,6 +14,8 @@ const INVALID_FILE: &str = "invalid-file";
 pub struct AutopilotMetrics {
     steps: IntCounterVec,
     blocked: IntGaugeVec,
+    differences: IntGaugeVec,
+    replacements: IntGaugeVec,
     shown: Mutex<Shown>,
 }
 
@@ -22,6 +24,8 @@ struct Shown {
     blocked: Option<(&'static str, String)>,
     file_error: Option<String>,
     voters: usize,
+    differences: Vec<String>,
+    replaced: Vec<(String, String)>,
 }
 
 impl AutopilotMetrics {
@@ -36,6 +40,16 @@ impl AutopilotMetrics {
                 "ferrod_autopilot_blocked",
                 "1 for the reason why the membership does not follow the members file.",
                 &["reason"],
+            ),
+            differences: r.gauges(
+                "ferrod_autopilot_differences",
+                "Ways in which the members are not what the members file says.",
+                &[],
+            ),
+            replacements: r.gauges(
+                "ferrod_autopilot_recent_replacements",
+                "Listed members that this one has seen replaced in the last day.",
+                &[],
             ),
             shown: Mutex::default(),
         }
@@ -71,12 +85,36 @@ impl AutopilotMetrics {
         true
     }
 
-    /// Shows how many voters the last valid file asks for, and why a later one is invalid.
-    pub fn show_file(&self, voters: usize, error: Option<String>) {
+    /// Shows how many voters the last valid file asks for, why a later one is invalid, and how the
+    /// members differ.
+    pub fn show_file(&self, voters: usize, error: Option<String>, differences: Vec<String>) {
+        self.differences
+            .with_label_values::<&str>(&[])
+            .set(differences.len() as i64);
         let series = self.blocked.with_label_values(&[INVALID_FILE]);
         series.set(error.is_some().into());
         let mut shown = self.shown();
-        (shown.voters, shown.file_error) = (voters, error);
+        (shown.voters, shown.file_error, shown.differences) = (voters, error, differences);
+    }
+
+    /// Shows the former ids and the names of the members that were replaced lately.
+    pub fn show_replaced(&self, replaced: Vec<(String, String)>) {
+        self.replacements
+            .with_label_values::<&str>(&[])
+            .set(replaced.len() as i64);
+        self.shown().replaced = replaced;
+    }
+
+    /// Those members.
+    #[must_use]
+    pub fn replaced(&self) -> Vec<(String, String)> {
+        self.shown().replaced.clone()
+    }
+
+    /// How the members differ from the file.
+    #[must_use]
+    pub fn differences(&self) -> Vec<String> {
+        self.shown().differences.clone()
     }
 
     /// How many voters the file asks for.

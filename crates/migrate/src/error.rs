@@ -68,6 +68,10 @@ pub(crate) fn require(path: &Path) -> Result<(), Error> {
 /// # Errors
 /// With the ways to a real one.
 pub fn refuse_placeholder(path: &Path) -> Result<(), Error> {
+    if ferrod_mvcc::backend::Lmdb::is_data_file(path) {
+        let text = "is a copy of ferrod's database, not one of etcd: use it with `ferroctl snapshot restore`";
+        return Err(Error::Damaged(format!("{} {text}", path.display())));
+    }
     if !ferrod_datadir::internal::is_placeholder(path) {
         return Ok(());
     }

@@ -77,6 +77,7 @@ pub fn migrate(dirs: &Directories, progress: CopyProgress<'_>) -> Result<Migrate
     let conf = membership::settle(&mut database, &snap_dir, &wal_dir)?;
     let new = Temporary::create(data_dir)?;
     begin_at_etcds_level(&mut database, &new.path)?;
+    state.mark_if_restored(&database, &new.path)?;
     let (imported, _) = import::import(&mut database, &new.path, state.applied(), 0, progress)?;
     let notes = match v2_keys {
         Some(keys) => keys.append(&mut state, &database, &new.path)?,
@@ -188,6 +189,21 @@ impl State {
                 commit: commit.max(applied),
             },
         })
+    }
+
+    /// A directory that `etcdutl` has restored begins a new cluster, as one of `ferroctl` does. It is known by
+    /// having several members, of which none has ever run.
+    fn mark_if_restored(&self, database: &EtcdDatabase, member_dir: &Path) -> Result<(), Error> {
+        let rows = database.rows(Bucket::Members);
+        let members = Vec::from_iter(
+            rows.flat_map(|(_, row)| serde_json::from_slice::<ferrod_store::Member>(row)),
+        );
+        let is_untouched = self.applied.0 == members.len() as u64 && self.entries.is_empty();
+        if is_untouched && members.len() > 1 && members.iter().all(|it| it.client_urls.is_empty()) {
+            ferrod_raftlog::mark_newcomer(member_dir)
+                .map_err(|error| Error::file("write", member_dir, error))?;
+        }
+        Ok(())
     }
 
     fn applied(&self) -> EntryId {

@@ -18,8 +18,8 @@ use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
-use ferrod_datadir::internal::is_placeholder;
-use ferrod_datadir::layout::{self, LOCK_FILE};
+use ferrod_datadir::internal::{is_placeholder, lock_file, use_layout_1};
+use ferrod_datadir::layout;
 use ferrod_datadir::{DirLock, Directories};
 use ferrod_env::files::{OwnerOnly as _, keep_owner, sync_dir};
 use ferrod_gotext::format_size;
@@ -59,7 +59,7 @@ pub(crate) fn lock(dirs: &Directories) -> Result<DirLock, Error> {
     let dir = &dirs.data_dir;
     let in_use = || format!("another process uses {}: stop it first", dir.display());
     let lock = DirLock::exclusive(dir)?.ok_or_else(|| ferrod_datadir::Error::InUse(in_use()))?;
-    give(&dirs.member_dir(), &dir.join(LOCK_FILE))?;
+    give(&dirs.member_dir(), &lock_file(dir))?;
     Ok(lock)
 }
 
@@ -117,6 +117,11 @@ impl Exchange {
         let decided = places
             .prepare(progress)
             .and_then(|()| build(&exchange, progress))
+            // The lock must not move with the old files, nor the link pass for etcd's database.
+            .and_then(|()| {
+                use_layout_1(&dirs.data_dir)
+                    .map_err(|error| Error::file("change", &dirs.data_dir, error))
+            })
             .and_then(|()| places.decide(progress));
         let settled = places.settle(progress);
         decided.and(settled)

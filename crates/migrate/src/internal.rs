@@ -6,3 +6,4 @@ pub use crate::etcd_quota::note_quota;
 pub use crate::import::raised_alarms;
 pub use crate::scratch::{ScratchDatabase, ScratchDir};
 pub use crate::stopped::{Salvaged, back_up, backup_bytes, salvage};
+pub use ferrod_snapshot::setbacks;

@@ -14,13 +14,14 @@ use ferrod_datadir::internal::{adopted_level, apply_offline};
 use ferrod_datadir::{DirLock, Directories};
 use ferrod_logging::error_chain;
 use ferrod_mvcc::Views;
+use ferrod_mvcc::backend::Lmdb;
 use ferrod_raftlog::{Entry, LogIndex};
 use ferrod_recovery::internal::{Permission, Purpose};
 use ferrod_snapshot::Backup;
 use ferrod_store::internal::OfflineStore;
 
 use crate::error::Error;
-use crate::ferrod_member::{FerrodMember, condition};
+use crate::ferrod_member::{FerrodMember, condition, open_store};
 use crate::scratch::ScratchDir;
 pub use salvage::{Salvaged, salvage};
 
@@ -72,6 +73,15 @@ impl CopiedMember {
         copy.apply(&member.entries, member.hard_state.commit, &member_dir)?;
         copy.report.is_unconfirmed = permission != Permission::Granted;
         Ok(copy)
+    }
+
+    /// The same for a copy of `member/snap/db`, which has no log.
+    #[doc(hidden)]
+    pub fn of_database(file: &Path, scratch: &Path) -> Result<CopiedMember, Error> {
+        let folder = ScratchDir::new(scratch)?;
+        let dir = ferrod_datadir::layout::backend_dir(folder.path());
+        Lmdb::create_from(file, &dir).map_err(Error::storage)?;
+        Ok(CopiedMember::new(open_store(&dir, None, None)?, folder))
     }
 
     fn new(offline: OfflineStore, folder: ScratchDir) -> CopiedMember {

@@ -87,6 +87,8 @@ impl Drop for SharedChannel {
 
 struct Urls {
     list: Vec<String>,
+    /// The one in the members file, which is ahead of the log while URLs change.
+    listed: Option<String>,
     next: usize,
 }
 
@@ -240,7 +242,11 @@ impl Peer {
     fn new(id: MemberId, list: Vec<String>) -> Peer {
         Peer {
             id,
-            urls: Mutex::new(Urls { list, next: 0 }),
+            urls: Mutex::new(Urls {
+                list,
+                listed: None,
+                next: 0,
+            }),
             routes: Lane::ALL.map(|lane| Route::new(lane.bytes_max())),
             channel: watch::Sender::new(None),
             reverse_calls: Mutex::default(),
@@ -269,7 +275,15 @@ impl Peer {
 
     /// The peer URLs of the member.
     pub fn urls(&self) -> Vec<String> {
-        self.urls.lock().list.clone()
+        let urls = self.urls.lock();
+        let listed = urls.listed.iter().filter(|url| !urls.list.contains(url));
+        urls.list.iter().chain(listed).cloned().collect()
+    }
+
+    /// Sets the URL that the members file has for the member.
+    #[doc(hidden)]
+    pub fn set_listed_url(&self, url: Option<String>) {
+        self.urls.lock().listed = url;
     }
 
     /// The time since which there is a connection; `None` if there is none.
@@ -291,8 +305,9 @@ impl Peer {
 
     /// Returns the next URL to try.
     pub(crate) fn next_url(&self) -> Option<String> {
+        let all = self.urls();
         let mut urls = self.urls.lock();
-        let url = urls.list.get(urls.next % urls.list.len().max(1)).cloned();
+        let url = all.get(urls.next % all.len().max(1)).cloned();
         urls.next = urls.next.wrapping_add(1);
         url
     }

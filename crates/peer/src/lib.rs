@@ -42,7 +42,6 @@ pub mod waiting;
 mod autopilot;
 mod backoff;
 mod bare;
-mod before_restore;
 mod caller;
 mod context;
 mod dial;

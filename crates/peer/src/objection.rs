@@ -1,4 +1,4 @@
-//! How far a refusal that would stop this member can be trusted. See `before_restore.rs`.
+//! How far a refusal that would stop this member can be trusted. See `recognize.rs`.
 
 use parking_lot::Mutex;
 

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use ferrod_config::ids::ClusterId;
 use ferrod_node::MemberId;
+use ferrod_proto::peer::{CompareRequest, peer_request::Content};
 
 use crate::encryption::PeerDialer;
+use crate::waiting::Waiter;
 
 /// Who answers at a peer URL. Of several answers, the greatest counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +21,16 @@ pub enum Occupant {
 }
 
 impl PeerDialer {
+    /// Whether a process without data waits at these URLs.
+    #[doc(hidden)]
+    pub async fn is_empty_at(&self, urls: &[String], timeout: Duration) -> bool {
+        let question = Content::Compare(CompareRequest {});
+        let answer = self
+            .request(ClusterId(0), MemberId::NONE, urls, question, timeout)
+            .await;
+        answer.is_err_and(|error| error.to_string() == Waiter::Empty.why())
+    }
+
     /// Who answers at a URL within the timeout, whether it runs ferrod or etcd.
     #[doc(hidden)]
     pub async fn occupant(

@@ -6,8 +6,12 @@ use std::sync::Arc;
 
 use ferrod_node::MemberId;
 use ferrod_proto::peer::{self, Hello, Refusal, refusal::Reason};
+use ferrod_recovery::Origin;
+use ferrod_recovery::internal::Accusation;
 
 use super::context::PeerContext;
+use super::directory::Peer;
+use super::objection::Stage;
 use crate::incarnation::{Incarnation, IncarnationCheck, Rollback};
 
 /// The reason why messages of a member are not accepted.
@@ -39,6 +43,45 @@ impl fmt::Display for UnacceptedPeer {
 }
 
 impl PeerContext {
+    /// Whether a member may be one that was left out of a restore: it is an initial member, which has a name
+    /// from the beginning, and neither this member nor its log has seen it run.
+    pub(crate) fn may_be_unrestored(&self, id: MemberId) -> bool {
+        let cluster = self.cluster.load();
+        let member = cluster.members.present.get(&id.0);
+        self.newcomer.origin() != Origin::Empty
+            && member.is_some_and(|member| !member.name.is_empty() && member.client_urls.is_empty())
+            && !self.peer_incarnations.members().contains(&id.0)
+    }
+
+    /// Notes a refusal that would stop this member. Returns whether to act on it.
+    pub(crate) async fn believes(&self, peer: &Peer) -> bool {
+        let is_credible = peer.objection.raise() == Stage::Credible;
+        // A recovering member has nothing to lose, and needs the refusal to count its starts.
+        if self.recovery.is_recovering() {
+            return true;
+        }
+        self.caught_up().await;
+        let members = &self.cluster.load().members.present;
+        let voters = members.values().filter(|member| !member.is_learner);
+        let peers = voters
+            .clone()
+            .filter_map(|voter| self.directory.get(MemberId(voter.id)));
+        let is_restored = matches!(self.newcomer.origin(), Origin::Restored(_));
+        let accusation = Accusation {
+            is_by_stranger: self.is_stranger(peer.id),
+            may_cross_restore: !is_credible && (is_restored || self.may_be_unrestored(peer.id)),
+            accusers: peers.filter(|peer| peer.objection.stands()).count(),
+            voters: voters.count(),
+        };
+        accusation.stops()
+    }
+
+    /// Whether the stored member list has this member, but not that one.
+    pub(crate) fn is_stranger(&self, id: MemberId) -> bool {
+        let members = &self.cluster.load().members.present;
+        members.contains_key(&self.local.0) && !members.contains_key(&id.0)
+    }
+
     /// Whether a caller continues a start that this member has seen. One from the other side of a
     /// restore may have the same ID, but does not. Members of older versions cannot tell.
     pub(crate) fn has_met(&self, hello: &Hello) -> bool {

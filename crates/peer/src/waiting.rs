@@ -94,7 +94,7 @@ pub enum Waiter {
 }
 
 impl Waiter {
-    fn why(self) -> &'static str {
+    pub(crate) fn why(self) -> &'static str {
         match self {
             Waiter::Recovering(_) => WHY,
             Waiter::Undecided(_) => "this member checks whether it may use its directory",

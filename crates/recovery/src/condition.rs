@@ -22,6 +22,10 @@ pub enum Doubt {
     Stray,
     /// It has joined, or found others ahead, and no comparison has passed since.
     Unconfirmed,
+    /// Its directory is a copy of that of a member which runs elsewhere.
+    Copied,
+    /// `cluster recover` has not finished with it.
+    Forcing,
     /// The other members of its new cluster have not accepted it yet.
     Newcomer,
 }
@@ -58,12 +62,14 @@ pub struct MemberCondition {
 
 impl Doubt {
     /// All doubts, the gravest first.
-    pub const ALL: [Doubt; 6] = [
+    pub const ALL: [Doubt; 8] = [
         Doubt::Recovering,
         Doubt::Replacing,
         Doubt::Differs,
         Doubt::Stray,
         Doubt::Unconfirmed,
+        Doubt::Copied,
+        Doubt::Forcing,
         Doubt::Newcomer,
     ];
 
@@ -76,6 +82,8 @@ impl Doubt {
             Doubt::Differs => layout::DIFFERS,
             Doubt::Stray => layout::OTHER_CLUSTER,
             Doubt::Unconfirmed => layout::UNCONFIRMED,
+            Doubt::Copied => layout::COPY,
+            Doubt::Forcing => layout::FORCING,
             Doubt::Newcomer => "newcomer",
         }
     }
@@ -91,7 +99,7 @@ impl Doubt {
             // It may lack the users, and would then let everybody in.
             (Stray | Unconfirmed, ForceNewCluster) => Refused(self),
             // It has all that it was given, such as a restored backup.
-            (Newcomer, BackUp | ForceNewCluster) => Granted,
+            (Copied | Forcing | Newcomer, BackUp | ForceNewCluster) => Granted,
         }
     }
 
@@ -121,6 +129,8 @@ impl fmt::Display for Doubt {
             Doubt::Replacing | Doubt::Differs => "whose data are wrong",
             Doubt::Stray => "that has begun a second cluster",
             Doubt::Unconfirmed => "that may lack data, and with them the users",
+            Doubt::Copied => "whose directory is a copy",
+            Doubt::Forcing => "that `cluster recover` has not finished with",
             Doubt::Newcomer => "that the others have not accepted yet",
         })
     }
@@ -237,6 +247,7 @@ mod tests {
         differs::mark(dir, "a hash").unwrap();
         assert_eq!(answer(Purpose::BackUp), Permission::Refused(Doubt::Differs));
         differs::clear(dir).unwrap();
+        crate::unconfirmed::clear(dir).unwrap();
         for doubt in Doubt::ALL.into_iter().rev().skip(1) {
             fs::write(dir.join(doubt.file_name()), "").unwrap();
             assert_eq!(answer(Purpose::Serve), Permission::Refused(doubt));

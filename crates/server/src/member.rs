@@ -9,6 +9,7 @@ mod embedded;
 mod held_directory;
 mod host;
 mod join;
+mod layout_keeper;
 mod level;
 mod listeners;
 mod lost_files;
@@ -20,6 +21,7 @@ mod same_addresses;
 mod security;
 mod service;
 mod signals;
+mod start;
 mod start_counter;
 mod supervisor;
 mod twin;
@@ -82,6 +84,7 @@ fn run_in(
         file,
         cause: None,
         held: None,
+        raised_from: None,
     };
     loop {
         let restart = match run_once(&mut runs)? {

@@ -45,6 +45,7 @@ mod error;
 mod etcd_database;
 mod new_cluster;
 mod orphaned_keys;
+mod series;
 mod state;
 mod v2_store;
 
@@ -54,6 +55,8 @@ pub use error::Error;
 pub use etcd_database::{EtcdDatabase, Imported};
 pub use new_cluster::{prepare_for_new_cluster, raise_revision};
 pub use orphaned_keys::{ExactImportError, OrphanedKeys};
+#[doc(hidden)]
+pub use series::setbacks;
 pub use state::{Decoder, Header, Item, Position, Receiver, Sender, SnapshotRow, Totals};
 pub use v2_store::{V2Member, v2_store_json};
 

@@ -55,6 +55,7 @@ mod repair;
 mod salvage;
 mod segment;
 mod segment_files;
+mod stale;
 
 pub use batch::Batch;
 pub use compat::*;
@@ -70,3 +71,5 @@ pub use recovery::{Record, TornTail, WalRecovery};
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;
+#[doc(hidden)]
+pub use stale::stale_segments;

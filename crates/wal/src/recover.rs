@@ -113,8 +113,12 @@ impl<'a> SegmentReader<'a> {
 
     /// Reads and checks everything.
     pub(crate) fn read(&mut self) -> Result<(), Error> {
+        self.read_only(&segments(self.disk, self.dir)?)
+    }
+
+    pub(crate) fn read_only(&mut self, seqs: &[SegmentSeq]) -> Result<(), Error> {
         let mut before: Option<SegmentSeq> = None;
-        for seq in segments(self.disk, self.dir)? {
+        for &seq in seqs {
             match before.map(SegmentSeq::next) {
                 Some(missing) if missing != seq => return Err(Error::Missing { segment: missing }),
                 _ => before = Some(seq),

@@ -3,6 +3,7 @@
 
 mod interrupted;
 mod refusals;
+mod restored;
 mod round_trips;
 
 use std::path::PathBuf;
@@ -39,6 +40,8 @@ pub enum InPlacePart {
     Interrupted,
     /// Three members change one at a time under load, and conversions are killed
     ThreeMembers,
+    /// etcdutl restores a backup on one running ferrod member after another
+    Restored,
 }
 
 /// Runs the parts.
@@ -59,6 +62,7 @@ pub fn run(options: &Options) -> Result<()> {
             InPlacePart::RoundTrips => round_trips::run(&pair.quick(), options.seed),
             InPlacePart::Refusals => refusals::run(&pair.quick()),
             InPlacePart::Interrupted => interrupted::run(&pair.quick(), options.seed),
+            InPlacePart::Restored => restored::run(),
             InPlacePart::ThreeMembers => crate::cluster::conversions::run(&pair, options.seed),
         };
         let summary = summary.with_context(|| format!("{part:?} with etcd {}", pair.version))?;

@@ -193,15 +193,28 @@ fn a_wiped_founder_stops_for_good_when_its_peers_return(ferrod: &Path) -> Result
     run_test(async |folder| test(folder, true).await)
 }
 
+/// Starts a process, which must say that it waits for the cluster in its place, and kills it.
+async fn waits(member: &Setup) -> Result<()> {
+    let _process = member.spawn()?;
+    let said = ferrod_harness::clock::poll(ferrod_harness::PATIENCE, async || {
+        let page = ferrod_harness::pages::get(&member.endpoint(), "/health")
+            .await
+            .ok()?;
+        (page.status == 503 && member.log_tail(3).contains(BOOTSTRAPPED)).then_some(())
+    });
+    said.await
+        .ok_or_else(|| anyhow::anyhow!(member.log_tail(5)))
+}
+
 fn a_longer_list_founds_no_second_cluster(ferrod: &Path) -> Result<()> {
     run_test(async |folder| {
         let mut cluster = grown(ferrod, folder, 1).await?;
         let second = Setup::named("m2", program(ferrod), &folder.join("m2"))?;
         let second = second.others(vec![cluster.setup(0).name_and_url()]);
-        is_refused(&second, BOOTSTRAPPED)?;
+        waits(&second).await?;
         // A StatefulSet restarts the first member too.
         cluster.kill(0)?;
-        is_refused(&second, BOOTSTRAPPED)?;
+        waits(&second).await?;
         cluster.restart(0).await?;
         add_and_join(&cluster, 0, &second)
     })

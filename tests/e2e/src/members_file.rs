@@ -5,6 +5,7 @@ mod admission;
 mod disks;
 mod files;
 mod init;
+mod mistakes;
 mod recover;
 mod steps;
 mod testbed;
@@ -41,9 +42,16 @@ const SCENARIOS: &[Scenario] = &[
     ("refused-starts", files::refused_starts),
     ("init-needs-all", init::init_needs_all),
     ("init-sees-backups", init::init_sees_backups),
+    ("stray-store", mistakes::stray_store),
+    ("invalid-at-restart", mistakes::invalid_at_restart),
+    ("peer-tls", mistakes::peer_tls),
+    ("added-by-hand", mistakes::added_by_hand),
+    ("mount-point", mistakes::mount_point),
+    ("back-to-0.1.1", mistakes::back_to_0_1_1),
     ("two-lost", recover::two_lost),
     ("recover-refusals", recover::recover_refusals),
     ("old-majority", recover::old_majority),
+    ("lost-ones-first", recover::lost_ones_first),
     ("spare-survives", recover::spare_survives),
     ("killed-recovery", recover::killed_recovery),
 ];

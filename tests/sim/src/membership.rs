@@ -12,6 +12,7 @@ mod network;
 mod operator;
 mod process;
 mod promises;
+mod starts;
 mod troubles;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -56,6 +57,7 @@ impl MandateMutant {
 /// # Errors
 /// The first broken promise.
 pub(crate) fn run(seed: u64, mutant: Option<MandateMutant>, aloud: bool) -> Result<Events> {
+    starts::search(seed)?;
     let mut random = fastrand::Rng::with_seed(seed);
     let file = troubles::draw_file(&mut random);
     let mut site = Site {

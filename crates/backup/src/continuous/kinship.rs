@@ -22,6 +22,8 @@ pub(super) enum Kinship {
 pub(super) struct Review {
     /// A sentence for each of their lines.
     pub(super) others: Vec<String>,
+    /// How many lines this cluster has replaced without the word of an operator.
+    pub(super) unconfirmed: usize,
     /// Whether readers may take this cluster for gone, or for two. A new turn then corrects that.
     pub(super) must_object: bool,
 }
@@ -76,7 +78,18 @@ pub(super) fn compare(
 /// Looks at the other lines, for the member that writes the turn `own`.
 pub(super) fn review(shared: &Shared, descent: &Descent, own: Generation) -> Result<Review, Error> {
     let false_starts = descent.false_starts(own, &shared.engine.peers.known_starts());
+    let parents = descent
+        .folders()
+        .iter()
+        .filter_map(|it| descent.beginning(*it).parent);
+    let source = parents
+        .map(|it| it.folder.cluster)
+        .rfind(|id| *id != own.cluster);
+    let source = source
+        .and_then(|id| shared.archive.descent(id).ok())
+        .unwrap_or_default();
     let mut review = Review {
+        unconfirmed: descent.replaced_tips().len() + source.kept_tips().len(),
         others: Vec::new(),
         must_object: descent.is_retired(own),
     };

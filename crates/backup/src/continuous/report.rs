@@ -118,6 +118,7 @@ impl Report {
         self.metrics.archive.set_error(None);
         self.metrics.archive.checked_timestamp_seconds.set(0);
         self.metrics.archive.other_lines.set(0);
+        self.metrics.archive.unconfirmed_lines.set(0);
         self.show_window(None);
         self.update_lag();
     }

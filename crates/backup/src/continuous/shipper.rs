@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ferrod_archive::Error;
 use ferrod_archive::internal::Began;
+use tokio::sync::oneshot;
 
 use super::agenda::Health;
 use super::encryption::KeyGuard;
@@ -25,6 +26,13 @@ const FILE_BYTES: usize = 4 << 20;
 /// The limit of the pause between generations. A bucket that cannot keep up with the log would
 /// otherwise be filled with full backups.
 const GENERATION_PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
+
+/// Tells the thread to end.
+pub(super) enum Stop {
+    /// More entries may come. The sender is dropped when the earlier ones are shipped.
+    Soon(oneshot::Sender<()>),
+    Now,
+}
 
 pub(super) struct Shipper {
     shared: Arc<Shared>,
@@ -59,15 +67,28 @@ impl Shipper {
         }
     }
 
-    pub(super) fn run(mut self, stop: &Receiver<()>) {
-        while stop.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
-            self.step(false);
-        }
+    pub(super) fn run(mut self, stop: &Receiver<Stop>) {
+        let first = loop {
+            match stop.recv_timeout(TICK) {
+                Err(RecvTimeoutError::Timeout) => self.step(false),
+                first => break first,
+            }
+        };
         self.step(true);
         // Only the first full backup of a generation is worth waiting for.
-        if self.progress.is_none_or(|progress| progress.full.is_some()) {
-            self.shared.archive.cancel();
+        if self
+            .progress
+            .is_some_and(|progress| progress.full.is_none())
+        {
+            self.upkeep.finish();
         }
+        if let Ok(Stop::Soon(working)) = first {
+            drop(working);
+            if stop.recv().is_ok() && self.progress.is_some() && self.retry_at.is_none() {
+                let _left_to_the_next = self.ship(true);
+            }
+        }
+        self.shared.archive.cancel();
         self.upkeep.finish();
     }
 
@@ -132,7 +153,7 @@ impl Shipper {
     /// Writes the files that are due.
     fn ship(&mut self, is_last: bool) -> Result<(), Error> {
         match self.progress {
-            None => self.seek()?,
+            None => self.seek(is_last)?,
             Some(damaged) if !is_last && self.upkeep.is_repair_due(&damaged) => {
                 self.repair(&damaged)?
             }
@@ -150,7 +171,7 @@ impl Shipper {
             let Some(entries) = shared.log.after(progress.shipped, FILE_BYTES) else {
                 self.note_gap();
                 self.seek_again();
-                return self.seek();
+                return self.seek(is_last);
             };
             self.look_for_base(progress)?;
             let began = self.now();
@@ -205,13 +226,13 @@ impl Shipper {
         Ok(())
     }
 
-    fn seek(&mut self) -> Result<(), Error> {
+    fn seek(&mut self, is_last: bool) -> Result<(), Error> {
         let may_wait = self.is_gap_known && !self.shared.requests.is_waiting();
         if may_wait && !self.generation_pause.is_over(self.now()) {
             return Ok(());
         }
         self.key_guard.check(&self.shared)?;
-        let succession = self.successor.find(&self.shared)?;
+        let succession = self.successor.find(&self.shared, is_last)?;
         self.follow_succession(succession);
         Ok(())
     }

@@ -18,6 +18,8 @@ use super::{Shared, full};
 pub struct MemberStart {
     /// It was started with `--force-new-cluster`.
     pub is_forced: bool,
+    /// The revision that it had before `cluster recover` raised it.
+    pub raised_from: Option<i64>,
     /// Its log began with restored data.
     pub is_restored: bool,
     /// The place of these in a continuous backup, as the restore has noted it.
@@ -58,20 +60,28 @@ pub(super) struct Successor {
 impl Successor {
     pub(super) fn new(shared: &Shared, start: MemberStart) -> Successor {
         Successor {
+            revision_at_start: start
+                .raised_from
+                .unwrap_or_else(|| shared.engine.views.load().revision()),
             start,
-            revision_at_start: shared.engine.views.load().revision(),
             writer: None,
             line: Vec::new(),
         }
     }
 
-    /// Compares the bucket with the log of this member.
-    pub(super) fn find(&mut self, shared: &Shared) -> Result<Succession, Error> {
+    /// Compares the bucket with the log of this member. In its last attempt, it needs no quorum to
+    /// continue a line, because all members may be stopping.
+    pub(super) fn find(&mut self, shared: &Shared, is_last: bool) -> Result<Succession, Error> {
         let descent = shared.archive.descent(shared.engine.cluster_id.0)?;
+        let own = descent.last_turn_of(&shared.engine.peers.known_starts());
         let Some(applied) = catch_up(shared) else {
+            if let Some(head) = own.filter(|_| is_last && !self.start.is_forced)
+                && let Kinship::Same(state) = kinship::compare(shared, &descent, head)?
+            {
+                return Ok(self.follow(shared, &descent, head, state));
+            }
             return Ok(Succession::Unknown);
         };
-        let own = descent.last_turn_of(&shared.engine.peers.known_starts());
         let mut candidates = descent.tips();
         candidates.retain(|tip| own.is_none_or(|own| descent.is_ahead(*tip, own)));
         let mut last = None;

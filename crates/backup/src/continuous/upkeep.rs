@@ -245,6 +245,8 @@ impl Upkeep {
             self.shared.report.defect(&check::missing(*lost));
         }
         self.shared.report.other_lines(&checked.line.review.others);
+        let unconfirmed = &self.shared.engine.metrics.archive.unconfirmed_lines;
+        unconfirmed.set(checked.line.review.unconfirmed as i64);
         self.checked = checked;
         self.shared.report.checked(began);
         self.on_done(Task::Check);
@@ -273,8 +275,8 @@ impl Upkeep {
     }
 
     /// Waits for the running task.
-    pub(super) fn finish(self) {
-        if let Some((_, job)) = self.running {
+    pub(super) fn finish(&mut self) {
+        if let Some((_, job)) = self.running.take() {
             job.join();
         }
     }

@@ -163,3 +163,33 @@ fn old_backups_are_removed_but_never_the_newest() {
         assert_eq!(names(dir.path()), expected);
     }
 }
+
+#[test]
+fn the_last_backup_before_an_empty_start_is_kept_and_so_is_that_of_another_id() {
+    let dir = tempfile::tempdir().unwrap();
+    let (directory, (full, _flusher)) = (directory(dir.path()), key_space());
+    let (mut empty, mut flusher) = KeySpace::open(
+        Arc::new(Memory::new()),
+        KeySpaceOptions::default(),
+        &mut |_| {},
+    )
+    .unwrap();
+    empty.publish(EntryId { index: 1, term: 1 });
+    flusher.flush().unwrap();
+    let other = name(0).replace("-c-", "-d-");
+    fs::write(dir.path().join(&other), "").unwrap();
+    for (number, space) in (0..).zip([&full, &full, &empty, &empty, &full, &full]) {
+        directory
+            .write(crate::begin(&space.views()).unwrap(), day(number))
+            .unwrap();
+        directory
+            .remove_old(
+                BackupRetention::Newest(1),
+                Duration::from_secs(DAY),
+                day(number),
+            )
+            .unwrap();
+    }
+    assert_eq!(names(dir.path()), [name(1), name(2), name(5), other]);
+    assert_eq!(directory.reported.lock().len(), 3);
+}

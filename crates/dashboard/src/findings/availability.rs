@@ -76,7 +76,9 @@ fn way_to_quorum(cluster: &Overview) -> String {
         );
     }
     let remedy = match missing().any(MemberEntry::is_waiting) {
-        true => format!("Start {names} with their data; check that the volumes are mounted."),
+        true => format!(
+            "Start {names} with their data, or see in their logs what they wait for; check that the volumes are mounted."
+        ),
         false => format!(
             "Start {names}, or repair the network; members that are only cut off may still serve."
         ),
@@ -213,7 +215,7 @@ fn down(cluster: &Overview, member: &MemberEntry) -> Finding {
     let (name, id) = (member.name(), &member.id);
     let is_waiting = member.is_waiting();
     let state = match () {
-        () if is_waiting => "runs without its data",
+        () if is_waiting => "waits, and takes no part",
         () if member.is_unstarted() => "has not started yet",
         () => "does not answer",
     };
@@ -224,7 +226,9 @@ fn down(cluster: &Overview, member: &MemberEntry) -> Finding {
         ""
     };
     let check = match is_waiting {
-        true => "Check that its volume is mounted, and see its log.",
+        true => {
+            "Its log and its `/health` say why. Keep its data, and check that its volume is mounted."
+        }
         false if member.is_unstarted() => {
             "Unless it is just joining, start it, or check its log and the network."
         }
@@ -232,7 +236,8 @@ fn down(cluster: &Overview, member: &MemberEntry) -> Finding {
     };
     // No change of the members succeeds without a quorum.
     let replacement = match (cluster.has_quorum(), cluster.has_members_file()) {
-        (false, _) => String::new(),
+(false, _) => String::new(),
+_ if is_waiting => String::new(),
         (true, true) => " If its disk is lost, it rejoins with an empty one. If its machine is lost, list another in the members file.".to_owned(),
         (true, false) => format!(" If its data are lost, run `ferroctl member remove {id}`, and add it again with an empty directory."),
     };

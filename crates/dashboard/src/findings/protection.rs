@@ -140,6 +140,11 @@ fn shipping(name: &str, backup: &BackupReport) -> Option<Finding> {
             ),
             format!("Check the connection from {name} to the bucket."),
         )
+    } else if backup.unconfirmed_lines > 0 {
+        (
+            "This cluster has replaced another in the bucket, and nobody has confirmed that.".to_owned(),
+            "If it is a drill, give it its own `--backup-url`. Otherwise run the `ferroctl backup retire` that `ferroctl backup verify` prints.".to_owned(),
+        )
     } else {
         return None;
     };

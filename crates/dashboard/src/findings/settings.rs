@@ -6,6 +6,9 @@ use super::{Finding, FindingId as Id, names};
 use crate::overview::{MemberEntry, Overview, Program};
 use crate::report::{AutopilotReport, Report};
 
+/// So much overwritten history is worth compacting.
+const NEGLECTED_REVISIONS: u64 = 10_000;
+
 /// A flag that must be equal on all members, and is not.
 #[derive(Debug)]
 pub struct FlagDifference {
@@ -30,9 +33,15 @@ pub(super) fn judge(cluster: &Overview) -> Vec<Finding> {
         && cluster.list_error.is_none()
         && cluster.members.iter().all(MemberEntry::is_up)
     {
-        found.extend(missing_voters(cluster).or_else(|| even_voters(cluster)));
+        found.extend(
+            missing_voters(cluster)
+                .or_else(|| differences_to_file(cluster))
+                .or_else(|| even_voters(cluster)),
+        );
         found.extend(held_level(cluster));
     }
+    found.extend(replaced(cluster));
+    found.extend(no_compaction(cluster));
     for (member, report) in cluster.reports() {
         if let Some(autopilot) = &report.autopilot {
             let own = [blocked(autopilot), invalid_file(member, autopilot)];
@@ -125,6 +134,53 @@ fn missing_voters(cluster: &Overview) -> Option<Finding> {
     })
 }
 
+fn leading(cluster: &Overview) -> Option<&Report> {
+    cluster
+        .reports()
+        .find_map(|(member, report)| (report.leader.as_ref() == Some(&member.id)).then_some(report))
+}
+
+fn differences_to_file(cluster: &Overview) -> Option<Finding> {
+    let file = leading(cluster)?
+        .autopilot
+        .as_ref()
+        .filter(|file| !file.differences.is_empty())?;
+    Some(Id::MembersDiffer.warning(
+        format!("The cluster differs from its members file: {}.", file.differences.join("; ")),
+        "If this lasts, start the listed members, and check their URLs. A voter leaves only when it is unlisted and enough others vote.",
+    ))
+}
+
+fn replaced(cluster: &Overview) -> Option<Finding> {
+    const ADVICE: &str = "Unless you meant that, find out why its data were gone before you restart another: check that the volume \
+        is mounted, and in fstab.";
+    let files = cluster
+        .reports()
+        .filter_map(|(_, report)| report.autopilot.as_ref());
+    let replaced = BTreeSet::from_iter(
+        files
+            .flat_map(|file| &file.replaced)
+            .map(|(id, name)| (name.as_str(), id)),
+    );
+    let names = Vec::from_iter(replaced.iter().map(|(name, _)| *name)).join(", ");
+    match replaced.len() {
+        0 => None,
+        1 => Some(Id::Replaced.warning(format!("{names} was replaced in the last day."), ADVICE)),
+        _ => Some(Id::Replaced.problem(
+            format!("One member after another was replaced in the last day: {names}."),
+            ADVICE,
+        )),
+    }
+}
+
+fn no_compaction(cluster: &Overview) -> Option<Finding> {
+    let revisions = leading(cluster)?.neglected_revisions;
+    (revisions >= NEGLECTED_REVISIONS).then(|| Id::NoCompaction.warning(
+        format!("Nobody compacts the history, which has at least {revisions} overwritten revisions."),
+        "It grows until the quota stops all writes. Set `--auto-compaction-retention` (docs/sizing.md).",
+    ))
+}
+
 fn even_voters(cluster: &Overview) -> Option<Finding> {
     let voters = cluster.voters().count();
     let advice = match cluster.has_members_file() {
@@ -192,9 +248,9 @@ fn invalid_file(member: &MemberEntry, autopilot: &AutopilotReport) -> Option<Fin
     let error = autopilot.file_error.as_ref()?;
     Some(Id::MembersFile.warning(
         format!(
-            "The members file of {} is invalid, so the last valid one stays in force.",
+            "The members file of {} is invalid, so the last valid one since its start stays in force.",
             member.name()
         ),
-        format!("Correct it before the member restarts: {error}."),
+        format!("Correct it: {error}."),
     ))
 }

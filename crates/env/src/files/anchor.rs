@@ -14,6 +14,14 @@ pub struct Anchor {
     file: Option<File>,
 }
 
+/// Whether two paths are known to lead to one file.
+#[doc(hidden)]
+#[must_use]
+pub fn is_same_file(one: &Path, other: &Path) -> bool {
+    access::MOVES_OPEN_FILES
+        && matches!((one.metadata(), other.metadata()), (Ok(one), Ok(other)) if access::is_same(&one, &other))
+}
+
 impl Anchor {
     /// Remembers what the path leads to.
     ///

@@ -38,6 +38,17 @@ pub(super) async fn member_add(
     let urls = peer_urls(&request.peer_urls)?;
     let listing = call.worker.services.listing.lock().clone();
     let listed = listing.map(|listing| Vec::from_iter(listing.members.into_values()));
+    // A process with the file draws its own id, and only a leader can put it in the place of this one.
+    let has_one_voter = engine
+        .cluster
+        .load()
+        .members
+        .present
+        .values()
+        .filter(|it| !it.is_learner)
+        .count()
+        == 1;
+    let is_learner = request.is_learner || (listed.is_some() && has_one_voter);
     let learners_max = match listed {
         Some(listed) if !urls.iter().any(|url| listed.contains(url)) => {
             return Err(Status::failed_precondition(
@@ -48,15 +59,15 @@ pub(super) async fn member_add(
         Some(listed) if engine.has_only_ferrods() => listed.len(),
         _ => engine.limits.learners_max,
     };
-    engine.check_strictly(|reachable| reachable.check_add(request.is_learner))?;
+    engine.check_strictly(|reachable| reachable.check_add(is_learner))?;
     let member = Member {
         id: added_member_id(&urls, engine.unix_seconds()).0,
         peer_urls: urls,
-        is_learner: request.is_learner,
+        is_learner,
         ..Member::default()
     };
     let added = member.to_wire();
-    let change = if request.is_learner {
+    let change = if is_learner {
         MemberChange::AddLearner(member, learners_max)
     } else {
         MemberChange::Add(member)

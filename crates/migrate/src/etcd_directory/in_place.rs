@@ -111,6 +111,7 @@ impl EtcdMember {
             let mut copied = |bytes, total| progress(ConversionStep::Copied { bytes, total });
             let member_dir = new.member();
             super::begin_at_etcds_level(&mut database, &member_dir)?;
+            state.mark_if_restored(&database, &member_dir)?;
             let used =
                 import::import_exactly(&mut database, &member_dir, state.applied(), &mut copied)?;
             check_quota(used, quota)?;

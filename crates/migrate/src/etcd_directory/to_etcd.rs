@@ -11,7 +11,7 @@ use ferrod_datadir::{DataDir, Directories, layout};
 use ferrod_env::files::OwnerOnly as _;
 use ferrod_proto::etcdserverpb::internal_raft_request::Request;
 use ferrod_raftlog::{Entry, EntryKind};
-use ferrod_recovery::internal::Purpose;
+use ferrod_recovery::internal::{Permission, Purpose};
 use ferrod_snapshot::{Backup, V2Member, v2_store_json};
 use ferrod_store::{Cluster, ClusterLevel, MinorVersion, Store};
 
@@ -83,7 +83,10 @@ pub fn to_etcd_within(
     }
     let claimed = DataDir::claim(dirs, false)?;
     let wal_lock = claimed.wal.join(layout::LOCK_FILE);
-    exchange::give(&member_dir, &dirs.data_dir.join(layout::LOCK_FILE))?;
+    exchange::give(
+        &member_dir,
+        &ferrod_datadir::internal::lock_file(&dirs.data_dir),
+    )?;
     exchange::give(&claimed.wal, &wal_lock)?;
     let member = open(dirs)?;
     let cluster = member.offline.store().cluster();
@@ -135,11 +138,12 @@ fn is_empty(dirs: &Directories) -> Result<bool, Error> {
 
 /// etcd would serve the data of a member that has doubts about them.
 fn refuse_unsound(dirs: &Directories) -> Result<(), Error> {
-    if condition(&dirs.member_dir())?.may(Purpose::Convert) {
+    let Permission::Refused(doubt) = condition(&dirs.member_dir())?.permission(Purpose::Convert)
+    else {
         return Ok(());
-    }
+    };
     Err(Error::Unsupported(format!(
-        "this member has not been found equal to the others, so its data may be incomplete or wrong: {RESTART}; or remove it from \
+        "this is a member {doubt}. It has not been found equal to the others, so its data may be incomplete or wrong: {RESTART}; or remove it from \
          the cluster, and add an etcd with a new directory; {}",
         dirs.last_resort()
     )))

@@ -81,6 +81,7 @@ pub struct Lmdb {
     progress: DefragCounters,
     reception: Reception,
     cleaner: Arc<Cleaner>,
+    on_generation: std::sync::OnceLock<fn(&Path)>,
 }
 
 /// State that only commits use.
@@ -126,6 +127,32 @@ impl Lmdb {
     /// [`Error::Backend`] if the directory cannot be read.
     pub fn exists(directory: &Path) -> Result<bool, Error> {
         Ok(GenerationDirectory::find(directory)?.is_some())
+    }
+
+    /// The data file of the generation in use.
+    #[doc(hidden)]
+    pub fn data_file(directory: &Path) -> Result<Option<std::path::PathBuf>, Error> {
+        Ok(GenerationDirectory::find(directory)?
+            .map(|(directory, number)| directory.data_file(number)))
+    }
+
+    /// The observer gets the directory whenever another data file comes into use, before the old one shrinks.
+    #[doc(hidden)]
+    pub fn on_generation(&self, observer: fn(&Path)) {
+        self.on_generation.get_or_init(|| observer);
+    }
+
+    /// Whether a file begins as such a data file does.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_data_file(path: &Path) -> bool {
+        pages::has_magic(path)
+    }
+
+    /// Makes a store in a new `directory` from a copy of a data file.
+    #[doc(hidden)]
+    pub fn create_from(file: &Path, directory: &Path) -> Result<(), Error> {
+        GenerationDirectory::open(directory)?.adopt(file)
     }
 
     /// Returns whether a generation in `directory` has the format of a newer version. Only reads.
@@ -182,6 +209,7 @@ impl Lmdb {
             progress: DefragCounters::default(),
             reception: Reception::default(),
             cleaner: Arc::default(),
+            on_generation: std::sync::OnceLock::new(),
         })
     }
 

@@ -170,7 +170,7 @@ impl EtcdLink<'_> {
         }
         match response.status() {
             StatusCode::OK => self.read(response.into_body()).await,
-            StatusCode::GONE => {
+            StatusCode::GONE if !self.context.is_stranger(self.peer.id) => {
                 self.context.removed.send_replace(true);
                 broken("this member was removed")
             }

@@ -69,6 +69,8 @@ impl PeerContext {
         self.node.set_etcd_peer(peer.id, true);
         if self.directory.kinds().saw_etcd(peer.id, version) {
             tracing::info!("remote-peer-id" = %peer.id, version, "the peer runs etcd");
+            let (context, id) = (self.clone(), peer.id);
+            tokio::task::spawn_blocking(move || context.peer_incarnations.forget(id));
             let has_auth = self.cluster.auth_version().0;
             if let Ok(Some(warning)) | Err(warning) = check_peer_release(version, has_auth) {
                 tracing::warn!("remote-peer-id" = %peer.id, "{warning}");

@@ -7,10 +7,22 @@ use ferrod_datadir::layout;
 use ferrod_env::{Random, RealRandom};
 use ferrod_recovery::{Contents, StateFile};
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
-use super::{BOOT_MAX, Incarnation};
+use super::{BOOT_MAX, Incarnation, NONCES_MAX};
 
 const FILE: StateFile = StateFile::named(layout::BOOTS);
+/// After so many starts that have not served, further ones are not counted. They would push the start that
+/// the others have seen out of those that are remembered.
+const FRUITLESS_MAX: usize = NONCES_MAX / 2;
+
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    #[serde(flatten)]
+    incarnation: Incarnation,
+    #[serde(default)]
+    fruitless: usize,
+}
 
 /// The current start of this member, stored in its directory.
 #[derive(Debug)]
@@ -18,6 +30,7 @@ pub struct LocalIncarnation {
     dir: PathBuf,
     random: RealRandom,
     current: Mutex<Incarnation>,
+    fruitless: usize,
 }
 
 impl LocalIncarnation {
@@ -32,21 +45,37 @@ impl LocalIncarnation {
     pub fn start(dir: &Path) -> io::Result<LocalIncarnation> {
         let random = RealRandom::new()?;
         let nonce = random.next_u64();
-        let current = match FILE.read::<Incarnation>(dir)? {
-            Contents::Valid(past) if past.is_valid() => past.next(nonce),
-            Contents::Missing => Incarnation::at(1, nonce),
+        let (incarnation, fruitless) = match FILE.read::<Stored>(dir)? {
+            Contents::Valid(past) if past.incarnation.is_valid() => match past.fruitless {
+                FRUITLESS_MAX.. => (past.incarnation, FRUITLESS_MAX),
+                count => (past.incarnation.next(nonce), count + 1),
+            },
+            Contents::Missing => (Incarnation::at(1, nonce), 1),
             Contents::Valid(_) | Contents::Damaged => {
                 let path = FILE.path(dir);
                 tracing::warn!(path = %path.display(), "the count of this member's starts is damaged; it begins anew");
-                Incarnation::at(1, nonce)
+                (Incarnation::at(1, nonce), 1)
             }
         };
-        FILE.write(dir, &current)?;
+        let stored = Stored {
+            incarnation,
+            fruitless,
+        };
+        FILE.write(dir, &stored)?;
         Ok(LocalIncarnation {
             dir: dir.to_owned(),
             random,
-            current: Mutex::new(current),
+            current: Mutex::new(stored.incarnation),
+            fruitless,
         })
+    }
+
+    /// Notes that this start has come to serve. Only now and then does that wait for the disk.
+    #[doc(hidden)]
+    pub fn note_serving(&self) {
+        if self.fruitless >= FRUITLESS_MAX / 2 {
+            let _left_to_the_next = FILE.write(&self.dir, &self.current());
+        }
     }
 
     /// Whether a start was ever counted in this directory.
@@ -60,7 +89,8 @@ impl LocalIncarnation {
     }
 
     /// The number of this start.
-    pub(crate) fn boot(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn boot(&self) -> u64 {
         self.current.lock().boot
     }
 
@@ -124,6 +154,19 @@ mod tests {
         let next = LocalIncarnation::start(dir.path()).unwrap().current();
         assert_eq!(next.boot, 11);
         assert!(!next.has_forgotten(own.current().start().unwrap()));
+    }
+
+    #[test]
+    fn an_old_copy_is_found_after_any_number_of_restarts() {
+        let dir = tempfile::tempdir().unwrap();
+        let start = || LocalIncarnation::start(dir.path()).unwrap();
+        (0..40).for_each(|_| start().note_serving());
+        let copy = fs::read(FILE.path(dir.path())).unwrap();
+        let seen = start().current().start().unwrap();
+        assert_eq!(seen.boot, 41);
+        assert!((0..40).all(|_| !start().current().has_forgotten(seen)));
+        fs::write(FILE.path(dir.path()), copy).unwrap();
+        assert!((0..40).all(|_| start().current().has_forgotten(seen)));
     }
 
     /// covers: D-17, P-M-05

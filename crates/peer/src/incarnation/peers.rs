@@ -90,6 +90,20 @@ impl PeerIncarnations {
         self.known.lock().check(member, claimed)
     }
 
+    /// Forgets the start of a member that runs etcd now, which counts none. Waits for the disk.
+    pub(crate) fn forget(&self, member: MemberId) {
+        let _writing = self.writing.lock();
+        let mut known = self.known.lock().clone();
+        let Some(start) = known.members.remove(&member.0) else {
+            return;
+        };
+        known.earlier.insert(0, start.nonce);
+        if let Err(error) = FILE.write(&self.dir, &known) {
+            tracing::warn!(%member, %error, "failed to forget the start of another member");
+        }
+        *self.known.lock() = known;
+    }
+
     /// Checks a start, and stores it if it is new. Forgets members that were `removed`, because
     /// they never return.
     ///
@@ -216,6 +230,10 @@ mod tests {
             seen: 2,
         });
         assert_eq!(record(&seen, B, &first.next(99)), other);
+        seen.forget(B);
+        let seen = PeerIncarnations::read(dir.path()).unwrap();
+        assert!(seen.nonces().contains(&12));
+        assert_eq!(record(&seen, B, &first), IncarnationCheck::New);
     }
 
     /// covers: D-17

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | the leader, each second | [`Autopilot::decide`] |
 //! | a process without data | [`check_join`] |
-//! | a process with data, before it starts raft | [`StartCheck::decide`] |
+//! | any process before it starts raft, also without the file | [`StartCheck::judge`] |
 //! | `cluster init` | [`check_init`] |
 //! | `cluster recover` | [`plan_recovery`], and the survivor [`check_recovery`] |
 //!
@@ -15,6 +15,7 @@
 
 mod back_off;
 mod decision;
+mod fate;
 mod init;
 mod join;
 mod leader;
@@ -29,12 +30,15 @@ mod tests;
 mod view;
 
 pub use decision::{Blocked, Decision, Step, StepKind};
+pub use fate::{Directory, Fate, Hold, Objector, Owner};
 pub use init::{Founding, InitRefusal, check_init};
 pub use join::{Joining, check_join};
 pub use leader::Autopilot;
 pub use mutants::AutopilotMutant;
 pub use recover::{RecoverRefusal, RecoveryPlan, check_recovery, plan_recovery};
-pub use standing::{Backups, Holdings, RECOVERY_BUMP, Roster, RosterEntry, Standing};
-pub use start::{Fate, Hold, StartCheck};
+pub use standing::{
+    Backups, Holdings, Phase, RECOVERY_BUMP, Roster, RosterEntry, Standing, recovered_revision,
+};
+pub use start::StartCheck;
 pub use survey::{Listing, Survey};
 pub use view::Leadership;

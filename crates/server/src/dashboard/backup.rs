@@ -22,6 +22,7 @@ pub(super) fn report(metrics: &ArchiveMetrics) -> Option<BackupReport> {
         checked_time: metrics.checked_timestamp_seconds.get(),
         defects: metrics.defects_total.get(),
         other_lines: metrics.other_lines.get(),
+        unconfirmed_lines: metrics.unconfirmed_lines.get(),
         error: metrics.last_error().map(shorten),
         error_time: metrics.last_error_timestamp_seconds.get(),
         error_cause: metrics.error_cause().map(str::to_owned),

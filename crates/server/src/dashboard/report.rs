@@ -25,6 +25,8 @@ const _: () = assert!(SLOT_SECONDS == ferrod_dashboard::internal::SLOT_SECONDS);
 const SET_ASIDE_INTERVAL: Duration = Duration::from_secs(1);
 /// The same while there is nothing. Data are usually set aside before a start.
 const NOTHING_ASIDE_INTERVAL: Duration = Duration::from_secs(60);
+/// A client that compacts does so at least this often.
+const COMPACTION_INTERVAL_MAX: Duration = Duration::from_secs(25 * 3600);
 
 /// Knows what a report needs beyond the engine.
 pub(crate) struct Reporter {
@@ -36,6 +38,8 @@ pub(crate) struct Reporter {
     places: Places,
     set_aside: Mutex<Vec<String>>,
     activity: Mutex<Activity>,
+    /// The compacted revision, and since when; `None` if this member compacts by itself.
+    compacted: Option<Mutex<(i64, Duration)>>,
 }
 
 impl Reporter {
@@ -49,6 +53,8 @@ impl Reporter {
             places: Places::of(config),
             set_aside: Mutex::default(),
             activity: Mutex::default(),
+            compacted: matches!(config.compaction.auto, ferrod_config::AutoCompaction::Off)
+                .then(|| Mutex::new((engine.views.load().compacted(), engine.clock.now()))),
         }
     }
 
@@ -78,6 +84,23 @@ impl Reporter {
             };
             *self.set_aside.lock() = found;
             tokio::time::sleep(pause).await;
+        }
+    }
+
+    fn neglected_revisions(&self, engine: &Engine) -> u64 {
+        let Some(mut last) = self.compacted.as_ref().map(Mutex::lock) else {
+            return 0;
+        };
+        let (view, now) = (engine.views.load(), engine.clock.now());
+        if last.0 != view.compacted() {
+            *last = (view.compacted(), now);
+        }
+        match last.0 > 0 && now < last.1 + COMPACTION_INTERVAL_MAX {
+            true => 0,
+            false => view
+                .revision()
+                .abs_diff(last.0)
+                .saturating_sub(view.key_count()),
         }
     }
 
@@ -123,6 +146,7 @@ impl Reporter {
             // A database that cannot be read stops the member, so there is nothing to report here.
             db_bytes: sizes.map_or(0, |sizes| sizes.allocated_bytes),
             db_used_bytes: sizes.map_or(0, |sizes| sizes.used_bytes),
+            neglected_revisions: self.neglected_revisions(engine),
             quota_bytes: engine.limits.quota_shown,
             quotas: Some(quotas::report(engine)),
             flags: self.flags.clone(),
@@ -158,6 +182,8 @@ impl Reporter {
 fn autopilot(engine: &Engine) -> AutopilotReport {
     let state = &engine.metrics.autopilot;
     AutopilotReport {
+        differences: engine.metrics.autopilot.differences(),
+        replaced: engine.metrics.autopilot.replaced(),
         blocked: state
             .blocked()
             .map(|(reason, advice)| (reason.to_owned(), advice)),

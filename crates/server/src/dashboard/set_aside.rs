@@ -13,7 +13,7 @@ impl Places {
     pub(super) fn of(config: &Config) -> Places {
         let member = config.member_dir();
         let wal = config.wal_dir.clone().unwrap_or_else(|| member.join("wal"));
-        let removed = [&config.data_dir, &wal].map(|dir| dir.join(format!("{REMOVED}1")));
+        let removed = [&config.data_dir, &member, &wal].map(|dir| dir.join(format!("{REMOVED}1")));
         let damaged = [wal, member.join("db")].map(|dir| kept_at(&dir, 1));
         let place = |first: &PathBuf| {
             let stem = first.file_name()?.to_str()?.strip_suffix('1')?;

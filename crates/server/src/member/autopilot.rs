@@ -11,6 +11,7 @@ mod commands;
 mod current_file;
 pub(super) mod fate;
 pub(super) mod forcing;
+mod replacements;
 mod round;
 pub(super) mod steps;
 pub(super) mod waiting;
@@ -19,14 +20,15 @@ mod wire;
 pub(super) use agent::{Agent, Stage};
 pub(super) use commands::handler;
 pub(super) use current_file::CurrentFile;
+pub(super) use round::Surveyor;
 
 /// Why a run ends, and another one begins in the same process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Restart {
     /// Some member says that this one was removed. It must not serve, but keeps its data so far.
     Removed,
-    /// Its data seem to be an older copy, so it must pass the checks of a start again.
-    Outdated,
+    /// Its directory has changed or seems outdated, so it must pass the checks of a start again.
+    Again,
     /// A leader goes on without the data of this member, so they are set aside.
     SetAside,
     /// This member is the survivor of `cluster recover`.

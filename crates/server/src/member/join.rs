@@ -13,9 +13,12 @@ use std::time::Duration;
 
 use ferrod_config::ids::ClusterId;
 use ferrod_config::{ClusterState, Config, InitialCluster, InitialMember, MemberUrl};
+use ferrod_datadir::internal::is_vacant;
 use ferrod_logging::error_chain;
 use ferrod_node::MemberId;
+use ferrod_peer::internal::Waiter;
 use ferrod_peer::{PeerDialer, has_lived};
+use ferrod_replica::internal::autopilot::{Directory, Objector};
 use ferrod_store::Member;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 
@@ -23,8 +26,9 @@ use super::listeners::Listeners;
 use super::same_addresses::{
     AddressComparison, PATIENCE, RETRY_PAUSE, compare_addresses, have_same_addresses,
 };
+use super::start;
 use crate::error::Error;
-pub(super) use founding::{check_data, forget as forget_other_cluster};
+pub(super) use founding::{forget as forget_other_cluster, second_cluster};
 
 /// Timeout for the list of members when joining a cluster.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -44,11 +48,14 @@ pub(super) struct NewMember {
     pub(super) first: Vec<InitialMember>,
 }
 
-/// Determines the identity of a member without data.
+/// Determines the identity of a member without data. Returns `None` if data have appeared meanwhile.
 ///
 /// # Errors
 /// If the flags do not agree with the cluster, or no member of the cluster answers.
-pub(super) async fn identify(config: &Config, listeners: &Listeners) -> Result<NewMember, Error> {
+pub(super) async fn identify(
+    config: &Config,
+    listeners: &Listeners,
+) -> Result<Option<NewMember>, Error> {
     let dialer = listeners.dialer();
     let initial = config
         .initial_cluster()
@@ -56,7 +63,7 @@ pub(super) async fn identify(config: &Config, listeners: &Listeners) -> Result<N
     dialer.look_up(&others(&initial)).await;
     let new = match config.cluster.state {
         ClusterState::New => begin(config, initial, listeners).await?,
-        ClusterState::Existing => join(config, initial, dialer).await?,
+        ClusterState::Existing => Some(join(config, initial, dialer).await?),
     };
     founding::forget(config)?;
     Ok(new)
@@ -77,16 +84,48 @@ async fn begin(
     config: &Config,
     initial: InitialCluster,
     listeners: &Listeners,
-) -> Result<NewMember, Error> {
+) -> Result<Option<NewMember>, Error> {
     if let Err(mismatch) = initial.check_advertised(&config.advertise_peer_urls)
         && !have_same_addresses(&config.advertise_peer_urls, initial.local_urls()).await
     {
         return Err(Error::Start(mismatch.to_string()));
     }
+    let mut caller = founding::listen(config, &initial, listeners).await?;
+    let mut has_asked = false;
+    let was_vacant = is_vacant(&config.directories())?;
+    let look = async || {
+        let objector = match caller.take() {
+            Some(caller) => caller,
+            None => {
+                ask_initial(
+                    config,
+                    &initial,
+                    listeners,
+                    std::mem::replace(&mut has_asked, true),
+                )
+                .await?
+            }
+        };
+        Ok((is_vacant(&config.directories())? == was_vacant).then_some(Directory::Empty(objector)))
+    };
+    let restart = start::until_decided(listeners, None, Waiter::Empty, look).await?;
+    Ok(restart.is_none().then_some(NewMember {
+        cluster: initial.id,
+        local: initial.local,
+        first: initial.members,
+    }))
+}
+
+async fn ask_initial(
+    config: &Config,
+    initial: &InitialCluster,
+    listeners: &Listeners,
+    is_repeated: bool,
+) -> Result<Objector, Error> {
     let (local, dialer) = (initial.local, listeners.dialer());
-    let others = others(&initial);
+    let others = others(initial);
     let asking = (
-        answers(dialer, &others, NEW_TIMEOUT),
+        answers(dialer, &others, NEW_TIMEOUT, is_repeated),
         etcd_releases::check(config, dialer, &others),
     );
     let (running, refused) = futures_util::future::join(asking.0, asking.1).await;
@@ -94,18 +133,13 @@ async fn begin(
     if running.iter().any(|running| has_started(running, local)) {
         return Err(Error::Start(has_lived(local)));
     }
-    if let Some(running) = running.iter().find(|running| awaits(running, &initial)) {
+    if let Some(running) = running.iter().find(|running| awaits(running, initial)) {
         return Err(Error::Start(format!(
             "this member was added to the running cluster {}: start it with --initial-cluster-state=existing",
             running.cluster
         )));
     }
-    founding::check(config, &initial, &running, listeners).await?;
-    Ok(NewMember {
-        cluster: initial.id,
-        local,
-        first: initial.members,
-    })
+    founding::objector(config, initial, &running, listeners).await
 }
 
 /// Whether this member has published its client URLs in the cluster, which it does at its first
@@ -184,7 +218,7 @@ async fn answer_in_time(
     }
     let asking = async {
         loop {
-            let running = answers(dialer, urls, JOIN_TIMEOUT).await;
+            let running = answers(dialer, urls, JOIN_TIMEOUT, false).await;
             if let Some(best) = running
                 .into_iter()
                 .min_by_key(|running| running.members.len() != members_count)
@@ -202,10 +236,15 @@ async fn answers(
     dialer: &PeerDialer,
     urls: &[MemberUrl],
     timeout: Duration,
+    is_quiet: bool,
 ) -> Vec<RunningCluster> {
     let asked = urls.iter().map(|url| ask(dialer, url, timeout));
     let answers = futures_util::future::join_all(asked).await;
-    let say = |error: &String| tracing::info!(error, "failed to get cluster response");
+    let say = |error: &String| {
+        if !is_quiet {
+            tracing::info!(error, "failed to get cluster response");
+        }
+    };
     let answers = answers.into_iter().map(|answer| answer.inspect_err(say));
     answers.flatten().collect()
 }

@@ -20,6 +20,7 @@ pub(super) mod force_new_cluster;
 mod local_evidence;
 mod quarantine;
 mod replace_state;
+mod stale_log;
 pub(super) mod unavailable;
 pub(super) mod unclean_shutdowns;
 
@@ -110,15 +111,17 @@ impl MemberOpener<'_> {
         loop {
             let opened = self.replace_state().await.and_then(|()| {
                 let (new, dialer) = (self.new.as_ref(), self.listeners.dialer());
-                open::open(
-                    config,
-                    self.runtimes,
-                    new,
-                    dir,
-                    &starts,
-                    recovering.as_ref(),
-                    dialer,
-                )
+                stale_log::open_without(dir, || {
+                    open::open(
+                        config,
+                        self.runtimes,
+                        new,
+                        dir,
+                        &starts,
+                        recovering.as_ref(),
+                        dialer,
+                    )
+                })
             });
             let damage = match opened {
                 Ok(opened) => return Ok(Ok(opened)),

@@ -6,6 +6,9 @@ use std::sync::Arc;
 use ferrod_backup::BackupDestination;
 use ferrod_config::Config;
 use ferrod_datadir::DataDir;
+use ferrod_datadir::internal::is_half;
+use ferrod_peer::internal::Waiter;
+use ferrod_replica::internal::autopilot::Directory;
 use futures_util::FutureExt as _;
 
 use super::autopilot::{self, Agent, CurrentFile, Restart, Stage, fate, forcing, steps, waiting};
@@ -16,7 +19,8 @@ use super::lost_files::{self, LostFiles};
 use super::open::Opened;
 use super::service::RunningMember;
 use super::{
-    Ended, JoinByDiscovery, announce, conversion, discovery, join, memory, recovery, twin,
+    Ended, JoinByDiscovery, announce, conversion, discovery, join, layout_keeper, memory, recovery,
+    start, twin,
 };
 use crate::error::Error;
 
@@ -32,6 +36,8 @@ pub(super) struct Runs<'a> {
     pub(super) file: Option<Arc<CurrentFile>>,
     /// Why the last run has ended.
     pub(super) cause: Option<Restart>,
+    /// The revision before `cluster recover` raised it.
+    pub(super) raised_from: Option<i64>,
     /// The directory, from when the log runs until the run has ended.
     pub(super) held: Option<HeldDirectory>,
 }
@@ -105,6 +111,7 @@ impl Runs<'_> {
                     .await;
             }
             Ok(Clearance::RaiseRevision(revision)) => {
+                self.raised_from = Some(started.opened.engine.views.load().revision());
                 forcing::raise(self.config, started.opened, revision)
                     .map(|()| RunEnd::Restart(Restart::Force))
             }
@@ -141,27 +148,30 @@ impl Runs<'_> {
         conversion::take_over(config, listeners.dialer()).await?;
         let known = ferrod_recovery::level_file::refuse_newer(&config.member_dir());
         known.map_err(|source| Error::system("open the data directory", source))?;
-        if let Some(agent) = &agent
-            && fate::gives_up_half(agent, &listeners).await?
-        {
-            return Ok(Break(Restart::SetAside));
+        if agent.is_some() && is_half(&config.directories())? {
+            let look = async || half(config);
+            let restart =
+                start::until_decided(&listeners, agent.as_deref(), Waiter::Empty, look).await?;
+            return Ok(Break(restart.unwrap_or(Restart::Again)));
         }
         let marker = recovery::read_marker(config)?;
         let initialized =
             marker.is_some() || ferrod_datadir::is_initialized(&config.directories())?;
         let config = self.complete_config(agent.as_deref(), initialized).await?;
         announce::start(&config, runtimes, initialized);
+        if initialized && let Some(refusal) = join::second_cluster(&config)? {
+            let reason = agent.as_ref().map_or(refusal, |_| STRAY.to_owned());
+            return give_up(&listeners, agent.as_deref(), reason)
+                .await
+                .map(Break);
+        }
         let new = match (initialized, &agent) {
-            (true, None) => join::check_data(&config).map(|()| None)?,
-            (true, Some(agent)) => match join::check_data(&config) {
-                Err(Error::Start(_)) => {
-                    fate::until_dispensable(agent, &listeners, STRAY, None).await?;
-                    return Ok(Break(Restart::SetAside));
-                }
-                checked => checked.map(|()| None)?,
-            },
+            (true, _) => None,
             (false, Some(_)) => admitted,
-            (false, None) => Some(join::identify(&config, &listeners).await?),
+            (false, None) => match join::identify(&config, &listeners).await? {
+                None => return Ok(Break(Restart::Again)),
+                new => new,
+            },
         };
         let first_count = new.as_ref().map_or(0, |new| new.first.len());
         // `cluster init` has looked for such a backup already.
@@ -181,14 +191,14 @@ impl Runs<'_> {
             opened = opener.open(marker) => opened?,
             () = or_never(agent.as_deref().map(fate::removed_while_damaged)) => return Ok(Break(Restart::SetAside)),
         };
-        let opened = match (opened, &agent) {
-            (Ok(opened), _) => opened,
-            (Err(damage), None) => return Err(Error::Start(damage)),
-            (Err(damage), Some(agent)) => {
+        let opened = match opened {
+            Ok(opened) => opened,
+            Err(damage) => {
                 // An operator may want to salvage the data meanwhile.
                 drop(dir);
-                fate::until_dispensable(agent, &listeners, &damage, None).await?;
-                return Ok(Break(Restart::SetAside));
+                return give_up(&listeners, agent.as_deref(), damage)
+                    .await
+                    .map(Break);
             }
         };
         let started = Started {
@@ -231,19 +241,26 @@ impl Runs<'_> {
         if config.storage.lock_memory {
             memory::lock()?;
         }
+        layout_keeper::settle(config, opened.incarnation().boot() == 1);
         if !started.initialized {
             return Ok(Clearance::Serve);
         }
-        let Some(agent) = &started.agent else {
-            return twin::refuse(config, opened, listeners)
-                .await
-                .map(|()| Clearance::Serve);
+        let was_removed = self.cause == Some(Restart::Removed);
+        let look = async || {
+            let owner = twin::owner(config, opened).await;
+            Ok(Some(Directory::Opened { was_removed, owner }))
         };
-        if config.cluster.force_new {
-            let revision = forcing::advance(config, opened).await?;
-            return Ok(revision.map_or(Clearance::Serve, Clearance::RaiseRevision));
-        }
-        let restart = fate::before_raft(agent, opened, listeners, self.cause).await?;
+        let agent = started.agent.as_deref();
+        let checks =
+            start::until_decided(listeners, agent, Waiter::Undecided(opened.identity()), look);
+        let restart = match agent {
+            None => checks.await?,
+            Some(_) if config.cluster.force_new => {
+                let revision = forcing::advance(config, opened).await?;
+                return Ok(revision.map_or(Clearance::Serve, Clearance::RaiseRevision));
+            }
+            Some(agent) => fate::before_raft(agent, opened, checks).await?,
+        };
         Ok(restart.map_or(Clearance::Serve, |restart| {
             Clearance::End(RunEnd::Restart(restart))
         }))
@@ -269,7 +286,12 @@ impl Runs<'_> {
         let following = agent.as_deref().map(|agent| {
             agent.remember_entry();
             agent.enter(Stage::Running(Arc::downgrade(&opened.engine)));
-            steps::follow(agent, opened.engine.clone(), opened.services.clone())
+            steps::follow(
+                agent,
+                opened.engine.clone(),
+                opened.services.clone(),
+                opened.directory().clone(),
+            )
         });
         self.host.catch_signals()?;
         let mut service = RunningMember::begin(
@@ -284,15 +306,15 @@ impl Runs<'_> {
         let (served, displacement) = tokio::select! {
             biased;
             restart = or_never(following) => (Ok(RunEnd::Restart(restart)), lost_files.find()),
-            served = service.serve(&mut self.host, destination) => (served.map(RunEnd::Stop), lost_files.find()),
+            served = service.serve(&mut self.host, destination, self.raised_from.take()) => (served.map(RunEnd::Stop), lost_files.find()),
             found = lost_files.noticed() => (Err(Error::Fatal(found.to_string())), Some(found)),
         };
-        let has_yielded = || matches!(join::check_data(&config), Err(Error::Start(_)));
+        let has_yielded = || matches!(join::second_cluster(&config), Ok(Some(_)));
         let served = match served {
             Ok(RunEnd::Stop(Some(Ended::Removed))) if agent.is_some() => {
                 Ok(RunEnd::Restart(Restart::Removed))
             }
-            Err(_) if agent.is_some() && has_yielded() => Ok(RunEnd::Restart(Restart::Outdated)),
+            Err(_) if agent.is_some() && has_yielded() => Ok(RunEnd::Restart(Restart::Again)),
             served => served,
         };
         if let Some(found) = displacement {
@@ -318,6 +340,35 @@ impl Runs<'_> {
             held.is_closed = true;
         }
     }
+}
+
+fn half(config: &Config) -> Result<Option<Directory>, Error> {
+    let dirs = config.directories();
+    Ok(is_half(&dirs)?.then(|| Directory::Half(format!(
+        "only one of {} and {} has data: mount the other volume, and check that each member has a --wal-dir of its own. If it is \
+         lost and the others have a quorum, empty both, and they replace this member; {}",
+        dirs.backend_dir().display(),
+        dirs.wal_dir().display(),
+        dirs.last_resort()
+    ))))
+}
+
+/// Ends the start of a member whose data are unusable.
+async fn give_up(
+    listeners: &Listeners,
+    agent: Option<&Agent>,
+    reason: String,
+) -> Result<Restart, Error> {
+    if let Some(agent) = agent {
+        tracing::warn!(
+            reason,
+            "this member cannot use its data, and sets them aside once the others have a leader"
+        );
+        agent.enter(Stage::Closed(None));
+    }
+    let look = async || Ok(Some(Directory::Unusable(reason.clone())));
+    let restart = start::until_decided(listeners, agent, Waiter::Empty, look).await?;
+    Ok(restart.expect("unusable data never run"))
 }
 
 async fn or_never<T>(future: Option<impl Future<Output = T>>) -> T {

@@ -17,6 +17,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::host::Host;
+use super::layout_keeper;
 use super::level::LevelKeeper;
 use super::listeners::{ClientListeners, Listeners};
 use super::open::Opened;
@@ -139,6 +140,7 @@ impl<'m> RunningMember<'m> {
         &mut self,
         host: &mut Host,
         destination: Option<BackupDestination>,
+        raised_from: Option<i64>,
     ) -> Result<Option<Ended>, Error> {
         let engine = &self.opened.engine;
         engine
@@ -192,11 +194,16 @@ impl<'m> RunningMember<'m> {
         drop(coming_up);
         self.opened.services.held_calls.release();
         self.upkeep.spawn(level.run().boxed());
+        if self.config.cluster_level_max.is_none() {
+            self.upkeep
+                .spawn(layout_keeper::run(self.config.data_dir.clone()).boxed());
+        }
         // Only now is the state of this member known to be right.
         if let Some((destination, log)) = destination.zip(self.opened.applied_log.clone()) {
             let requests = self.opened.services.full_requests.clone();
             let start = MemberStart {
                 is_forced: self.config.cluster.force_new,
+                raised_from,
                 is_restored: matches!(self.opened.newcomer().origin(), Origin::Restored(_)),
                 restored_from: RestoredFrom::read(&self.config.member_dir()).map(|it| it.position),
             };
@@ -209,6 +216,7 @@ impl<'m> RunningMember<'m> {
         let versions = VersionMonitor::new(self.opened.engine.clone(), dialer, self.config);
         self.upkeep
             .spawn(versions.run(self.config.downgrade_check_time).boxed());
+        self.opened.incarnation().note_serving();
         engine.set_starting(false);
         self.client_listeners.open_for_clients();
         tracing::info!("ready to serve client requests");
@@ -255,12 +263,18 @@ impl<'m> RunningMember<'m> {
         let _ended = self.stop.send(true);
         stop_runtimes(self.runtimes).await;
         self.opened.services.write_call_records().await;
-        if let Some(shipping) = self.shipping {
-            shipping.finish().await;
-        }
+        let shipping = match self.shipping {
+            Some(shipping) => shipping.settle().await,
+            None => None,
+        };
         // The last responses of this member and of others may depend on these tasks.
         drop(self.upkeep);
-        self.opened.close(Some(self.peers))
+        let closed = self.opened.close(Some(self.peers));
+        // Until now, it may have committed the writes of other members' clients.
+        if let Some(shipping) = shipping {
+            shipping.finish().await;
+        }
+        closed
     }
 }
 

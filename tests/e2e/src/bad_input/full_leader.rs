@@ -68,7 +68,7 @@ async fn fill_up(cluster: &Cluster) -> Result<()> {
 
 /// The health of a member as a load balancer sees it.
 async fn is_healthy(setup: &Setup) -> Result<bool> {
-    let page = pages::get(&setup.endpoint(), "/health?serializable=true").await?;
+    let page = pages::get(&setup.endpoint(), "/health").await?;
     match page.status {
         200 => Ok(true),
         503 => {

@@ -53,7 +53,7 @@ pub fn a_cluster_begins_again_without_data(programs: Programs) -> Result<()> {
         cluster.start_all().await?;
         wait_shipped(&cluster, 1).await?;
         standby.wait_for("without its data").await?;
-        ensure!(standby.finish().await? == revision);
+        ensure!(standby.end_with(1).await? == revision);
         ensure!(bucket.verify(&["--generation=1"]).await? == revision);
         ensure!(
             bucket
@@ -135,11 +135,27 @@ impl Standby {
     }
 
     /// Returns the revision of the completed directory.
-    pub(super) async fn finish(mut self) -> Result<i64> {
+    pub(super) async fn finish(self) -> Result<i64> {
+        self.end_with(0).await
+    }
+
+    /// The same, for this exit code.
+    pub(super) async fn end_with(mut self, code: i32) -> Result<i64> {
         self.signal(Signal::TERM)?;
         self.signal(Signal::CONT)?;
         let ended = poll(PATIENCE, async || self.process.0.try_wait().ok().flatten()).await;
-        ensure!(ended.is_some_and(|end| end.success()), "{}", self.said());
-        reported_revision(&self.said())
+        ensure!(
+            ended.is_some_and(|end| end.code() == Some(code)),
+            "{ended:?}: {}",
+            self.said()
+        );
+        let said = self.said();
+        let last = said
+            .lines()
+            .rfind(|line| line.contains("Restored") || line.contains("is complete"));
+        reported_revision(
+            last.and_then(|line| line.split(", but").next())
+                .context(said.clone())?,
+        )
     }
 }

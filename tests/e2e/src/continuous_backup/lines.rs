@@ -67,7 +67,6 @@ pub fn a_double_is_told_apart(programs: Programs, kind: Double) -> Result<()> {
             parts.iter().all(|it| refusal.to_string().contains(it)),
             "{refusal}"
         );
-        ensure!(standby.finish().await? == last);
 
         let windows = bucket.windows().await?;
         let window = windows.iter().find(|it| it.last_revision == last_of_double);
@@ -81,6 +80,7 @@ pub fn a_double_is_told_apart(programs: Programs, kind: Double) -> Result<()> {
         let mut retire = bucket.command(&["backup", "retire"]);
         retire.args(window.flags());
         output(retire).await?;
+        ensure!(standby.finish().await? == last);
         let branch = format!("--branch={}", window.branch);
         programs
             .check_restore(&bucket, folder, &[&branch], &data_of_double)
@@ -204,8 +204,8 @@ pub fn an_idle_standby_backs_off(programs: Programs) -> Result<()> {
         let (before, clock) = (bucket.s3()?.requests().total(), tokio::time::Instant::now());
         tokio::time::sleep(std::time::Duration::from_secs(8)).await;
         let requests = bucket.s3()?.requests().total() - before;
-        // The first look reads the descent. A slow machine only makes fewer requests.
-        let allowed = 5.0 + 0.2 * clock.elapsed().as_secs_f64();
+        // The first look lists the clusters and reads the descent. A slow machine only makes fewer requests.
+        let allowed = 6.0 + 0.2 * clock.elapsed().as_secs_f64();
         ensure!(requests as f64 <= allowed, "{requests} requests");
         Ok(())
     })
@@ -248,5 +248,50 @@ pub fn an_upgrade_keeps_the_window(release: &str, programs: Programs) -> Result<
         let (revision, _) = settle(&cluster).await?;
         ensure!(standby.finish().await? == revision);
         Ok(())
+    })
+}
+
+/// A cluster is set back, and then restored under a new ID, while its standbys run.
+///
+/// # Errors
+/// If one reports success with other data than a restore gives, or nothing asks for `backup retire`.
+pub fn a_standby_ends_where_a_restore_would(programs: Programs) -> Result<()> {
+    const UNCONFIRMED: &str = "ferrod_backup_unconfirmed_lines";
+    run_test(async |folder| {
+        let bucket = programs.bucket(Storage::File, folder)?;
+        let mut cluster = programs.start(&bucket, folder, 1, &[CHECK_OFTEN]).await?;
+        put_noise(&cluster, 9, 10).await?;
+        settle(&cluster).await?;
+        let old = cluster
+            .status(0)
+            .await?
+            .header
+            .context("a header")?
+            .cluster_id;
+        let standby = async |name| {
+            std::fs::create_dir(folder.join(name))?;
+            Standby::start(&bucket, &folder.join(name)).await
+        };
+        let (first, second, third) = (
+            standby("a").await?,
+            standby("b").await?,
+            standby("c").await?,
+        );
+        let mut restore = async |flag| {
+            cluster.wipe(0)?;
+            bucket.restore(cluster.setup(0), &[flag]).await?;
+            cluster.start_all().await?;
+            wait_for_metric(&cluster, UNCONFIRMED, |count| count > 0.0).await?;
+            settle(&cluster).await.map(|(revision, _)| revision)
+        };
+        let set_back = restore("--to-revision=2").await?;
+        ensure!(first.finish().await? == set_back);
+        let newest = restore("--initial-cluster-token=new").await?;
+        ensure!(second.end_with(1).await? == set_back);
+        let mut retire = bucket.command(&["backup", "retire"]);
+        retire.arg(format!("--cluster-id={old:x}"));
+        output(retire).await?;
+        ensure!(third.finish().await? == newest && bucket.verify(&[]).await? == newest);
+        wait_for_metric(&cluster, UNCONFIRMED, |count| count == 0.0).await
     })
 }

@@ -199,9 +199,14 @@ impl Contents {
     }
 
     /// Follows `cluster recover`, which raises the revision and marks it as compacted.
-    pub(super) fn note_recovery(&mut self) {
-        self.model.revision += RECOVERY_BUMP;
-        self.model.apply(&Change::Compact(self.model.revision));
+    pub(super) fn note_recovery(&mut self, revision: i64) -> Result<()> {
+        anyhow::ensure!(
+            revision >= self.model.revision + RECOVERY_BUMP,
+            "the revision is only {revision}"
+        );
+        self.model.revision = revision;
+        self.model.apply(&Change::Compact(revision));
+        Ok(())
     }
 
     /// Enables or disables authentication.

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, ensure};
 use ferrod_harness::{Cluster, Program, Setup, binaries, run_test};
 
-use super::testbed::{THREE, all_wait, check_set_aside, on_three, refused, under_load};
+use super::testbed::{THREE, all_wait, check_set_aside, on_three, refused, stays, under_load};
 use crate::continuous_backup::bucket::Bucket;
-use crate::continuous_backup::{Storage, wait_shipped};
+use crate::continuous_backup::{Storage, wait_for_metric, wait_shipped};
 
 /// The founder votes again under a new ID. Then its old disk returns, and is set aside.
 pub(super) fn lost_disk() -> Result<()> {
@@ -23,17 +23,21 @@ pub(super) fn separate_log() -> Result<()> {
     })
 }
 
-/// One member loses only the disk of its log, and another one only that of its database.
+/// The disk of the log is late on one member, and that of the database on another. Both wait for it.
 pub(super) fn one_of_two_disks() -> Result<()> {
     with_separate_logs(async |cluster| {
+        let before = cluster.membership(0).await?;
+        cluster.move_leader(0).await?;
         for (member, disk) in [
             (1, log_disk(cluster.setup(1))),
             (2, cluster.setup(2).data_dir()),
         ] {
             cluster.kill(member)?;
             unmount(&disk)?;
-            cluster.restart(member).await?;
-            cluster.wait_for_members(THREE, &[]).await?;
+            cluster.spawn(member)?;
+            stays(cluster, &before).await?;
+            mount(&disk)?;
+            ensure!(cluster.wait_for_members(THREE, &[]).await? == before);
         }
         Ok(())
     })
@@ -98,6 +102,10 @@ async fn lose_and_return(cluster: &mut Cluster, disks: &[PathBuf]) -> Result<()>
         ensure!(!ids.contains(&id), "{id:x} has had two disks");
         ids.push(id);
     }
+    wait_for_metric(cluster, "ferrod_autopilot_recent_replacements", |count| {
+        count >= 1.0
+    })
+    .await?;
     disks.iter().try_for_each(|disk| check_set_aside(disk, 1))
 }
 

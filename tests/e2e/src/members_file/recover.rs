@@ -102,6 +102,24 @@ pub(super) fn old_majority() -> Result<()> {
     })
 }
 
+/// After a power cut they boot before the survivor, and serve until it answers.
+pub(super) fn lost_ones_first() -> Result<()> {
+    run_test(async |folder| {
+        let mut cluster = Cluster::new(Program::ferrod()?, folder, 3)?;
+        cluster.init(3, &[]).await?;
+        leave_third_alone(&mut cluster).await?;
+        output(cluster.cluster_command(2, WITHOUT_TWO)?).await?;
+        cluster.put(2, "newer", "write").await?;
+        cluster.kill(2)?;
+        cluster.spawn(0)?;
+        cluster.restart(1).await?;
+        cluster.restart(2).await?;
+        cluster.wait_for_members(THREE, &[]).await?;
+        ensure!(cluster.get(0, "newer").await?.is_some());
+        Ok(())
+    })
+}
+
 /// A spare has a newer log than the last voter, and is chosen.
 pub(super) fn spare_survives() -> Result<()> {
     run_test(async |folder| {
@@ -170,7 +188,15 @@ async fn leave_third_alone(cluster: &mut Cluster) -> Result<()> {
 /// The revision was raised once, and no earlier one can be read.
 async fn check_recovered_once(cluster: &Cluster) -> Result<()> {
     let revision = cluster.put(0, "recovered", "once").await?;
-    ensure!(revision / RECOVERY_BUMP == 1, "the revision is {revision}");
+    // Raised twice, it would be a billion ahead of the microseconds since 2026.
+    let clock = std::fs::metadata(cluster.setup(0).log_path())?
+        .modified()?
+        .duration_since(std::time::UNIX_EPOCH)?;
+    let micros = i64::try_from(clock.as_micros())? - 1_767_225_600_000_000;
+    ensure!(
+        (revision - micros).abs() < RECOVERY_BUMP / 2,
+        "the revision is {revision}"
+    );
     for member in 0..3 {
         let request = RangeRequest {
             key: "any".into(),

@@ -14,8 +14,10 @@ const FAMILIES: [&str; 4] = ["etcd_", "ferrod_", "grpc_server_", "process_"];
 const ALWAYS: [&str; 3] = ["job", "instance", "le"];
 
 /// These have series only in a mixed cluster, with a members file, or with rules for prefixes. Other tests check them.
-const OPTIONAL: [&str; 3] = [
+const OPTIONAL: [&str; 5] = [
     "ferrod_autopilot_blocked",
+    "ferrod_autopilot_differences",
+    "ferrod_autopilot_recent_replacements",
     "ferrod_server_etcd_member_differs",
     "ferrod_prefix_quota_used_ratio",
 ];

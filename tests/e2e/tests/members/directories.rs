@@ -147,10 +147,14 @@ async fn goes_on_with(mut cluster: Cluster, survivor: usize) -> Result<()> {
 
 /// covers: P-15
 #[test]
-fn scripts_find_etcds_database_and_a_copy_of_it_is_no_backup() -> Result<()> {
+fn scripts_find_etcds_database_and_a_copy_of_the_placeholder_is_no_backup() -> Result<()> {
     run_test(async |folder| {
-        // Without its third member, the cluster stays at level 1.
-        let mut cluster = Cluster::new(Program::new(*FERROD), folder, 3)?;
+        // Without its third member, the cluster stays at level 1. The flag keeps layout 1.
+        let mut cluster = Cluster::new(
+            Program::new(*FERROD).flag("--max-cluster-level=5"),
+            folder,
+            3,
+        )?;
         cluster.spawn(1)?;
         cluster.restart(0).await?;
         cluster.put(0, "key", "value").await?;

@@ -26,6 +26,7 @@ mod slow {
     mod availability;
     mod continuous_backup;
     mod durability;
+    mod habits;
     mod image;
     mod limits;
     mod proxying;

@@ -157,7 +157,10 @@ impl Site {
             let is_rival = |disk: &Disk| {
                 let mut members = self.truth.newest.roster.present.keys();
                 let is_branch = members.any(|id| disk.store.roster.removed.contains(id));
-                let is_held = matches!(machine.process, Process::Starting(_, Some(Hold::Rival(_))));
+                let is_held = matches!(
+                    machine.process,
+                    Process::Starting(_, Some(Hold::Rival(_) | Hold::Outnumbered(_)))
+                );
                 self.is_given_up(disk)
                     && (disk.cluster != self.truth.cluster
                         || (is_branch && machine.is_up())

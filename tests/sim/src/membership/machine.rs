@@ -7,7 +7,7 @@ use ferrod_node::internal::Mandate;
 use ferrod_node::{Core, LogIndex, MemberId, ReadId, Role, Term};
 use ferrod_recovery::internal::{Doubt, MemberCondition};
 use ferrod_replica::internal::autopilot::{
-    Autopilot, Hold, Holdings, Listing, RECOVERY_BUMP, Roster, Standing, StartCheck, Step,
+    Autopilot, Hold, Holdings, Listing, Phase, RECOVERY_BUMP, Roster, Standing, StartCheck, Step,
 };
 
 use super::disk::Disk;
@@ -163,6 +163,8 @@ impl Machine {
             last_index: disk.log.last(),
             applied: disk.store.point.applied,
             roster: disk.store.roster.clone(),
+            // The others answer as 0.1.1 does.
+            since: at.is_multiple_of(2).then_some(disk.era),
             revision: disk.era.cast_signed() * RECOVERY_BUMP,
         };
         Some(Standing {
@@ -170,6 +172,11 @@ impl Machine {
             digest: self.file.digest,
             id,
             is_acting: self.is_acting(),
+            phase: match self.process {
+                Process::Starting(_, Some(_)) => Phase::Held,
+                Process::Starting(_, None) => Phase::Checking,
+                _ => Phase::Running,
+            },
             data: self.disk.as_ref().map(holdings),
             ..Standing::default()
         })

@@ -4,7 +4,7 @@ use anyhow::Result;
 use ferrod_node::internal::Mandate;
 use ferrod_node::{Core, Input, LogIndex, MemberId, NodeConfig, Proposal, ProposalId};
 use ferrod_replica::internal::autopilot::{
-    Autopilot, Decision, Fate, Joining, Leadership, StartCheck, Survey, check_join,
+    Autopilot, Decision, Fate, Hold, Joining, Leadership, StartCheck, Survey, check_join,
 };
 use ferrod_replica::to_conf_change;
 
@@ -116,8 +116,17 @@ impl Site {
         Ok(())
     }
 
+    /// Whether these data were given up for a cluster that has since lost all of its own.
+    fn is_abandoned(&self, at: usize) -> bool {
+        self.machines[at].disk.is_some()
+            && self.machines.iter().flat_map(|it| &it.disk).all(|disk| {
+                self.is_given_up(disk) || self.truth.newest.roster.removed.contains(&disk.id)
+            })
+    }
+
     fn check_start(&mut self, at: usize, survey: &Survey) -> Result<()> {
         self.meet_older_copy(at, survey)?;
+        let is_abandoned = self.is_abandoned(at);
         let process = &mut self.machines[at].process;
         let fate = match process {
             Process::Starting(check, _) => check.decide(survey),
@@ -129,7 +138,16 @@ impl Site {
                 self.note(at, "set aside");
                 self.machines[at].lose_disk(0);
             }
+            // Whoever empties the other cluster chooses this one. This operator has not meant that.
+            (Fate::Run, Process::Starting(_, Some(Hold::Rival(_) | Hold::Outnumbered(_))))
+                if is_abandoned =>
+            {
+                self.machines[at].stop(self.tick + 3)
+            }
             (Fate::Run, Process::Starting(..)) => self.start_raft(at)?,
+            (Fate::Hold(hold), process @ Process::Running(_)) if hold.ends_run() => {
+                *process = Process::Starting(StartCheck::default(), None);
+            }
             (Fate::Hold(hold), Process::Starting(_, held)) if held.as_ref() != Some(&hold) => {
                 *held = Some(hold);
                 self.note(at, "hold");

@@ -1,14 +1,16 @@
 //! The argument of `snapshot restore` and `snapshot status`: a file, a directory of scheduled
 //! backups, standard input, or a stopped member.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use ferrod_datadir::Directories;
-use ferrod_migrate::internal::ScratchDir;
+use ferrod_migrate::CopiedMember;
+use ferrod_migrate::internal::{ScratchDir, setbacks};
+use ferrod_mvcc::backend::Lmdb;
 
 use super::{existing, stopped};
 use crate::{Error, Terminal, temporary};
@@ -20,6 +22,8 @@ pub(super) enum BackupSource {
     Newest(PathBuf),
     Input,
     DataDir(PathBuf),
+    /// A copy of `member/snap/db`.
+    Database(PathBuf),
 }
 
 /// A file with a backup.
@@ -52,7 +56,10 @@ impl BackupSource {
                 ferrod_datadir::not_ours(path)
             )));
         }
-        Ok(BackupSource::File(path.to_owned()))
+        Ok(match Lmdb::is_data_file(path) {
+            true => BackupSource::Database(path.to_owned()),
+            false => BackupSource::File(path.to_owned()),
+        })
     }
 
     /// Writes what is no file yet to the directory `scratch`, or to that for temporary files.
@@ -76,6 +83,14 @@ impl BackupSource {
                     0 => Err(Error::Failed("standard input is empty".to_owned())),
                     _ => Ok(()),
                 }
+            }),
+            BackupSource::Database(database) => BackupFile::make(scratch, |scratch, file, path| {
+                terminal.complain(format_args!(
+                    "Warning: this is a copy of member/snap/db, which lacks the last writes unless its member had been stopped\n"
+                ))?;
+                terminal.announce("reading the database")?;
+                CopiedMember::of_database(&database, scratch)?
+                    .back_up(|piece| file.write_all(piece).map_err(failed("write", path)))
             }),
             BackupSource::DataDir(data_dir) => BackupFile::make(scratch, |scratch, file, path| {
                 let dirs = Directories {
@@ -116,28 +131,39 @@ impl AsRef<Path> for BackupFile {
 }
 
 /// The newest of the files `ferrod-CLUSTER-TIME.db`, whose names sort by time. They must be of one
-/// cluster.
+/// history.
 fn newest_in(dir: &Path) -> Result<Option<PathBuf>, Error> {
-    let mut newest = BTreeMap::<String, String>::new();
+    let mut names = BTreeSet::new();
     for entry in std::fs::read_dir(dir).map_err(failed("read", dir))? {
-        let name = entry.map_err(failed("read", dir))?.file_name();
-        let name = name.to_string_lossy().into_owned();
-        if let Some(cluster) = cluster_of(&name) {
-            let known = newest.entry(cluster.to_owned()).or_default();
-            if name > *known {
-                *known = name;
-            }
-        }
+        let name = entry
+            .map_err(failed("read", dir))?
+            .file_name()
+            .into_string();
+        names.extend(name.ok().filter(|name| cluster_of(name).is_some()));
     }
-    let names: Vec<String> = newest.into_values().collect();
-    if names.len() > 1 {
+    let newest = BTreeMap::from_iter(names.iter().map(|name| (cluster_of(name), name.as_str())));
+    if newest.len() > 1 {
         return Err(Error::Failed(format!(
             "{} has backups of several clusters, so name a file; their newest are {}",
             dir.display(),
-            names.join(", ")
+            Vec::from_iter(newest.into_values()).join(", ")
         )));
     }
-    Ok(names.first().map(|name| dir.join(name)))
+    let mut files = Vec::from_iter(names.iter().map(|name| dir.join(name)));
+    let falls = setbacks(files.iter().map(PathBuf::as_path)).into_iter();
+    let falls = String::from_iter(falls.map(|[(path, before), (_, after)]| {
+        format!(
+            "\n  {} has revision {before}, and the next one only {after}",
+            path.display()
+        )
+    }));
+    match files.pop() {
+        Some(newest) if !falls.is_empty() => Err(Error::Failed(format!(
+            "the cluster was emptied or set back, so name a file, or move away those of the history that you do not want:{falls}\n  {} is the newest",
+            newest.display()
+        ))),
+        newest => Ok(newest),
+    }
 }
 
 /// The cluster in the name of a scheduled backup.

@@ -210,6 +210,9 @@ impl Lmdb {
             self.allow_packed();
         }
         let old = std::mem::replace(&mut *self.current.write(), generation);
+        if let Some(observer) = self.on_generation.get() {
+            observer(self.directory.root());
+        }
         old.retire(Arc::downgrade(&self.cleaner));
     }
 }

@@ -153,6 +153,20 @@ impl GenerationDirectory {
         Ok(path)
     }
 
+    /// Copies a data file as the first generation. The newest format includes all others.
+    pub(super) fn adopt(&self, file: &Path) -> Result<(), Error> {
+        let path = self.create_temporary(GenerationNumber::FIRST)?;
+        let copy = || {
+            io::copy(
+                &mut File::open(file)?,
+                &mut File::create_new(path.join(DATA_FILE))?,
+            )?;
+            format::write(&path, format::PACKED)
+        };
+        copy().map_err(at("copy", file))?;
+        self.install(GenerationNumber::FIRST)
+    }
+
     /// Removes the files of an interrupted build.
     pub(super) fn remove_temporary(&self, number: GenerationNumber) -> Result<(), Error> {
         let path = self.temporary_path(number);

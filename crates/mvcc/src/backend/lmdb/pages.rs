@@ -53,6 +53,11 @@ pub(super) enum PageDamage {
     Row(#[source] Box<Error>),
 }
 
+/// Whether this is a regular file that begins with a meta page.
+pub(super) fn has_magic(path: &Path) -> bool {
+    path.is_file() && File::open(path).is_ok_and(|file| Meta::read_at(&file, 0).is_ok())
+}
+
 /// Returns whether the file is an LMDB file with at least the length that LMDB expects.
 ///
 /// A shorter file may still be undamaged, if its last pages are free. Only [`check`] can tell.

@@ -55,7 +55,9 @@ pub enum StepKind {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Blocked {
     /// The operator wants none.
-    #[error("the members file says paused: true")]
+    #[error(
+        "the members file says paused: true, or has been invalid since the start of the leader"
+    )]
     Paused,
     /// A connected member does not follow the file.
     #[error("{0} runs etcd, an older ferrod, or without --members-file: restart it with that flag")]

@@ -52,6 +52,14 @@ ferrod_env::mutants! {
         RemovedMemberStarts,
         /// A member starts beside a second cluster.
         StartsBesideRival,
+        /// Any second cluster holds a majority back.
+        StrangerHoldsMajority,
+        /// A store that was founded outside the file starts like any other.
+        StrayStarts,
+        /// A majority goes on although it has been recovered from.
+        RecoveryUnnoticed,
+        /// A volume that is late counts as lost.
+        LateTakenForLost,
         /// A process starts with the data of another.
         CopyStarts,
         /// A copy from when its member was the only voter starts beside those who know better.

@@ -19,6 +19,9 @@ pub struct RecoveryPlan {
     pub url: String,
     /// The names of the silent members. The operator must vouch that they are off.
     pub lost: BTreeSet<String>,
+    /// The names of those that answer with the data of a member that the survivor has seen replaced. The
+    /// data of the replacement may still exist, and be newer than any that answer.
+    pub set_back: Vec<String>,
 }
 
 /// Why nothing is given up. Each text has the names of the processes concerned.
@@ -103,11 +106,18 @@ pub fn plan_recovery(survey: &Survey) -> Result<RecoveryPlan, RecoverRefusal> {
     let sound = members
         .into_iter()
         .filter(|(_, data)| data.is_sound() || Mutant::UnsoundSurvives.is_on());
-    let (survivor, _) = sound
+    let (survivor, data) = sound
         .max_by_key(|&(member, data)| rank(member, data))
         .ok_or(RecoverRefusal::NoSurvivor)?;
     let answer = survey.others().find(|(_, other)| other.id == survivor.id);
+    let set_back = survey.listing.members.iter().filter(|(_, url)| {
+        data.roster.has_url(url)
+            && survey
+                .at(url)
+                .is_some_and(|it| it.data.is_some() && data.roster.removed.contains(&it.id))
+    });
     Ok(RecoveryPlan {
+        set_back: set_back.map(|(name, _)| name.clone()).collect(),
         survivor: survivor.name.clone(),
         id: survivor.id,
         url: answer.map(|(url, _)| url.clone()).unwrap_or_default(),

@@ -1,6 +1,7 @@
 //! What a process says about itself, even without a log or a quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use ferrod_node::{LogIndex, MemberId, Term};
 use ferrod_recovery::internal::{MemberCondition, Purpose};
@@ -8,9 +9,38 @@ use ferrod_store::Members;
 
 use super::AutopilotMutant;
 
-/// By how much `recover` raises the revision. Clients may have seen revisions that are lost, and would
+/// By how much `recover` raises the revision at least. Clients may have seen revisions that are lost, and would
 /// otherwise see them again with other contents.
 pub const RECOVERY_BUMP: i64 = 1_000_000_000;
+
+/// Seconds from 1970 to 2026.
+const REVISION_EPOCH: Duration = Duration::from_secs(1_767_225_600);
+
+/// The revision after a recovery: the microseconds since 2026, so that two recoveries from different members
+/// share no revision. `None` if it cannot be raised.
+#[must_use]
+pub fn recovered_revision(revision: i64, now: SystemTime) -> Option<i64> {
+    let elapsed = now
+        .duration_since(UNIX_EPOCH + REVISION_EPOCH)
+        .unwrap_or_default();
+    Some(
+        revision
+            .checked_add(RECOVERY_BUMP)?
+            .max(elapsed.as_micros().try_into().unwrap_or(0)),
+    )
+}
+
+/// How far the start of a process is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Phase {
+    /// It takes part in raft, or is of a release that does not tell.
+    #[default]
+    Running,
+    /// It has not decided yet.
+    Checking,
+    /// It has decided to wait.
+    Held,
+}
 
 /// The answer of a process that has a members file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -24,6 +54,8 @@ pub struct Standing {
     /// Whether it carries out `init` or `recover`. It says so before it asks the others, so of two
     /// that act at once, at least one sees the other.
     pub is_acting: bool,
+    /// How far its start is.
+    pub phase: Phase,
     /// What it finds where its backups go. Only `init` looks at this.
     pub backups: Backups,
     /// `None` if it is empty.
@@ -62,6 +94,8 @@ pub struct Holdings {
     pub applied: LogIndex,
     /// The revision of the store.
     pub revision: i64,
+    /// When this directory was begun or last recovered, in milliseconds since 1970. 0.1.1 does not tell.
+    pub since: Option<u64>,
     /// The applied membership.
     pub roster: Roster,
 }
@@ -101,6 +135,21 @@ impl Standing {
             || (other.is_alone_unlike(self) && its.is_raised_above(own));
         own.is_foreign_to(its)
             || ((is_mutual || is_undone || is_split) && !AutopilotMutant::ForkUnnoticed.is_on())
+    }
+
+    /// Whether an operator has recovered the other's cluster with these data, and without that member. A
+    /// survivor that it had removed before was no member any more, and proves nothing.
+    pub(super) fn has_recovered_from(&self, other: &Standing) -> bool {
+        let Some((own, its)) = self.data.as_ref().zip(other.data.as_ref()) else {
+            return false;
+        };
+        own.cluster == its.cluster
+            && own.since.is_some()
+            && own.succeeds(its)
+            && own.roster.has_removed_any_of(&its.roster)
+            && !own.roster.present.contains_key(&other.id)
+            && !its.roster.has_removed_any_of(&own.roster)
+            && !AutopilotMutant::RecoveryUnnoticed.is_on()
     }
 
     /// Whether these data are a copy from when their member was the only voter, as the other's data prove.
@@ -152,6 +201,18 @@ impl Holdings {
     /// Whether a recovery or a restore has raised this revision, and not the other.
     fn is_raised_above(&self, other: &Holdings) -> bool {
         self.revision.saturating_sub(other.revision) > RECOVERY_BUMP / 2
+    }
+
+    /// The same, and that was not before the other directory was begun.
+    pub(super) fn succeeds(&self, other: &Holdings) -> bool {
+        self.is_raised_above(other) && self.since.is_none_or(|since| Some(since) >= other.since)
+    }
+
+    /// Of two clusters, the one with more voters is the real one, unless an operator has made the other since.
+    pub(super) fn outnumbers(&self, other: &Holdings) -> bool {
+        self.is_foreign_to(other)
+            && self.roster.voters().count() > other.roster.voters().count()
+            && !other.succeeds(self)
     }
 
     /// Whether both know their cluster, and it is not the same.

@@ -58,6 +58,64 @@ impl Listing {
         !self.paused && roster.voters().filter(is_listed).count() < self.voters
     }
 
+    /// A clause for each way in which the members are not what this file says.
+    #[must_use]
+    pub fn differences(&self, roster: &Roster) -> Vec<String> {
+        let absent = self.members.iter().filter(|(_, url)| !roster.has_url(url));
+        let absent =
+            absent.map(|(name, url)| format!("{name} is listed at {url}, but is no member there"));
+        let names = roster
+            .present
+            .iter()
+            .map(|(id, entry)| self.name_of(*id, entry));
+        let unlisted = names
+            .filter(|name| !self.members.contains_key(name))
+            .map(|name| format!("{name} is not listed, but still a member"));
+        let (voters, wanted) = (roster.voters().count(), self.voters);
+        let count = (voters != wanted)
+            .then(|| format!("the number of voters is {voters} instead of {wanted}"));
+        absent.chain(unlisted).chain(count).collect()
+    }
+
+    /// The members that had run, and were removed although this file lists them.
+    #[must_use]
+    pub fn replaced(&self, before: &Roster, now: &Roster) -> Vec<(MemberId, String)> {
+        let gone = before
+            .present
+            .iter()
+            .filter(|(id, entry)| now.removed.contains(id) && !entry.name.is_empty());
+        Vec::from_iter(gone.filter_map(|(id, entry)| {
+            Some((
+                *id,
+                entry
+                    .peer_urls
+                    .iter()
+                    .find_map(|url| self.name_at(url))?
+                    .clone(),
+            ))
+        }))
+    }
+
+    pub(super) fn members_of(&self, roster: &Roster) -> Vec<String> {
+        roster
+            .present
+            .iter()
+            .map(|(id, entry)| self.name_of(*id, entry))
+            .collect()
+    }
+
+    /// Whether a listed process has the data of a member that has always been alone, at an unlisted URL.
+    pub(super) fn is_stray(&self, standing: &Standing) -> bool {
+        let (Some(Holdings { roster, .. }), Some(url)) =
+            (&standing.data, self.members.get(&standing.name))
+        else {
+            return false;
+        };
+        roster.present.keys().eq([&standing.id])
+            && roster.removed.is_empty()
+            && !roster.has_url(url)
+    }
+
     /// The name of a member in the file, or else the one that it has published, or else its id.
     pub(super) fn name_of(&self, id: MemberId, entry: &RosterEntry) -> String {
         match entry.peer_urls.iter().find_map(|url| self.name_at(url)) {
@@ -118,6 +176,15 @@ impl Survey {
             .name_at(url)
             .is_none_or(|name| *name == answer.name);
         (is_expected || AutopilotMutant::AnyNameAnswers.is_on()).then_some(answer)
+    }
+
+    /// A process that confirms itself as the leader.
+    pub(super) fn leader(&self) -> Option<&Standing> {
+        self.all().find(|it| {
+            it.data
+                .as_ref()
+                .is_some_and(|data| data.leader == Some(it.id))
+        })
     }
 
     /// The answers of other processes, with their URLs.

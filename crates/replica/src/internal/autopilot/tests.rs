@@ -74,6 +74,7 @@ impl Rig {
         let mut rig = Rig::default();
         let mut data = Holdings {
             cluster: 1,
+            since: Some(1),
             applied: LogIndex(9),
             ..Holdings::default()
         };
@@ -115,6 +116,7 @@ impl Rig {
             ("name", _) => standing.name = format!("m{value}"),
             ("id", _) => standing.id = MemberId(value),
             ("digest", _) => standing.digest = value,
+            ("held", _) => standing.phase = Phase::Held,
             ("acting", _) => standing.is_acting = true,
             ("backups", _) => standing.backups = Backups::Present,
             ("unreadable", _) => standing.backups = Backups::Unreadable,
@@ -122,6 +124,7 @@ impl Rig {
             ("leader", Some(data)) => data.leader = MemberId(value).known(),
             ("applied", Some(data)) => data.applied = LogIndex(value),
             ("revision", Some(data)) => data.revision = value.cast_signed(),
+            ("since", Some(data)) => data.since = Some(value),
             ("term", Some(data)) => data.last_term = Term(value),
             ("index", Some(data)) => data.last_index = LogIndex(value),
             ("full", Some(data)) => data.has_disk_trouble = true,
@@ -153,6 +156,34 @@ impl Rig {
                 self.listing.avoided(&survey.own.data.unwrap().roster)
             ),
             "join" => format!("{:?}", check_join(&survey)),
+            "differences" => self
+                .listing
+                .differences(&survey.own.data.unwrap().roster)
+                .join("; "),
+            "set-back" => format!("{:?}", plan_recovery(&survey).map(|plan| plan.set_back)),
+            "half" | "unusable" | "called-removed" | "copy" | "swapped" | "rebuilt" | "called" => {
+                let (text, opened) = (String::new(), |was_removed, owner| Directory::Opened {
+                    was_removed,
+                    owner,
+                });
+                let directory = match question {
+                    "half" => Directory::Half(text),
+                    "unusable" => Directory::Unusable(text),
+                    "called-removed" => opened(true, Owner::Here),
+                    "copy" => opened(false, Owner::Elsewhere(text)),
+                    "swapped" => opened(
+                        false,
+                        Owner::Silent {
+                            name: text,
+                            majority_at: numbers.get(1).copied().map(Duration::from_secs),
+                        },
+                    ),
+                    "rebuilt" => Directory::Empty(Objector::Initial(text)),
+                    _ => Directory::Empty(Objector::Caller(text)),
+                };
+                let survey = Some(&survey).filter(|it| !it.listing.members.is_empty());
+                format!("{:?}", self.start.judge(directory, survey))
+            }
             "start" => format!("{:?}", self.start.decide(&survey)),
             "init" | "init-anyway" => format!("{:?}", check_init(&survey, question != "init")),
             "plan" => format!(
@@ -184,4 +215,16 @@ impl Rig {
 
 fn url(number: &u64) -> String {
     format!("u{number}")
+}
+
+#[test]
+fn a_later_recovery_from_older_data_repeats_no_revision() {
+    let at = |seconds| std::time::UNIX_EPOCH + Duration::from_secs(seconds);
+    let first = recovered_revision(500, at(1_800_000_000)).unwrap();
+    assert_eq!(
+        recovered_revision(400, at(1_800_000_060)),
+        Some(first + 60_000_000)
+    );
+    assert_eq!(recovered_revision(500, at(0)), Some(500 + RECOVERY_BUMP));
+    assert_eq!(recovered_revision(i64::MAX, at(0)), None);
 }

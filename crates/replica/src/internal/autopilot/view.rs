@@ -113,10 +113,9 @@ impl<'a> View<'a> {
         if let Some(data) = &mut own.data {
             data.leader = Some(own.id);
         }
-        if let Some((rival, _)) = survey
-            .holders()
-            .find(|(other, _)| own.is_rival_of(other) || own.is_outdated_by(other))
-            && !Mutant::SecondClusterIgnored.is_on()
+        if let Some((rival, _)) = survey.holders().find(|(other, _)| {
+            own.is_rival_of(other) || own.is_outdated_by(other) || other.has_recovered_from(&own)
+        }) && !Mutant::SecondClusterIgnored.is_on()
         {
             return Err(Blocked::SecondCluster(rival.name.clone()));
         }

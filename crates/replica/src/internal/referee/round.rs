@@ -195,7 +195,8 @@ impl Round {
     fn may_overrule(&self, group: &Group, other: &Group) -> bool {
         let may_know_better = match self.began(other) {
             Began::Restored => true,
-            Began::Unknown => self.has_more(other, group),
+            // Only members that began empty can lack a backup that the other has.
+            Began::Unknown => self.began(group) == Began::Empty && self.has_more(other, group),
             Began::Empty => false,
         };
         self.began(group) == Began::Restored

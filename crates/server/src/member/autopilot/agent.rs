@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::Write as _;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use ferrod_node::MemberId;
 use ferrod_peer::PeerDialer;
 use ferrod_peer::internal::AutopilotClient;
 use ferrod_recovery::internal::{Doubt, MemberCondition};
-use ferrod_replica::internal::autopilot::{Backups, Holdings, Roster, Standing};
+use ferrod_replica::internal::autopilot::{Backups, Holdings, Phase, Roster, Standing};
 use ferrod_wal::Identity;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
@@ -34,6 +35,8 @@ pub(in crate::member) struct Agent {
     pub(super) file: Arc<CurrentFile>,
     dialer: PeerDialer,
     stage: Mutex<Stage>,
+    is_held: AtomicBool,
+    since: Mutex<Option<u64>>,
     /// Where an unlisted member with the same file has last called from.
     caller: Mutex<Option<String>>,
     /// Its one permit is gone while this process checks a command.
@@ -65,6 +68,8 @@ impl Agent {
             file,
             dialer: dialer.clone(),
             stage: Mutex::new(Stage::Closed(None)),
+            is_held: AtomicBool::new(false),
+            since: Mutex::default(),
             caller: Mutex::default(),
             idle: Semaphore::new(1),
             is_ordered: watch::Sender::new(false),
@@ -102,7 +107,13 @@ impl Agent {
     }
 
     pub(in crate::member) fn enter(&self, stage: Stage) {
+        let since = ferrod_datadir::internal::owned_since(&self.config.member_dir());
+        *self.since.lock() = since;
         *self.stage.lock() = stage;
+    }
+
+    pub(in crate::member) fn note_held(&self) {
+        self.is_held.store(true, Ordering::Relaxed);
     }
 
     pub(super) fn note_caller(&self, caller: Option<(u64, String)>) {
@@ -201,6 +212,11 @@ impl Agent {
             digest: self.file.get().digest(),
             id,
             is_acting,
+            phase: match stage {
+                Stage::Running(_) => Phase::Running,
+                _ if self.is_held.load(Ordering::Relaxed) => Phase::Held,
+                _ => Phase::Checking,
+            },
             backups,
             data,
         };
@@ -240,6 +256,7 @@ impl Agent {
             last_index: status.last,
             applied: status.applied,
             revision: engine.views.load().revision(),
+            since: *self.since.lock(),
             roster: Roster::from(&engine.cluster.load().members),
         }
     }

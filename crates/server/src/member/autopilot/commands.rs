@@ -133,11 +133,33 @@ async fn survive(agent: &Agent, surveyor: &Surveyor<'_>, command: &Command) -> C
     }
     agent.order(acting);
     tracing::warn!(lost = ?command.lost, "an operator has chosen this member to go on without the others");
+    let warning = plan_recovery(&round.survey)
+        .as_ref()
+        .map(warning)
+        .unwrap_or_default();
+    let backup = agent.config.continuous_backup.as_ref().map(|backup| format!(
+        "\nThe backup keeps the old history until you run the `ferroctl backup retire` that `ferroctl backup verify {}` prints.", backup.url
+    ));
     report(
         &round,
         Begun,
-        format!("{} goes on as a cluster of its own.", agent.config.name),
+        format!(
+            "{} goes on as a cluster of its own.{warning}{}",
+            agent.config.name,
+            backup.unwrap_or_default()
+        ),
     )
+}
+
+/// A further line, if the survivor seems outdated.
+fn warning(plan: &RecoveryPlan) -> String {
+    match plan.set_back.join(", ") {
+        names if names.is_empty() => names,
+        names => format!(
+            "\nWARNING: the survivor may be outdated. The data of {names} are from before a replacement, so newer ones may lie \
+             elsewhere on these machines, such as below a mount point."
+        ),
+    }
 }
 
 async fn relay(
@@ -174,11 +196,13 @@ async fn explain(agent: &Agent, round: &Round, plan: &RecoveryPlan) -> String {
     let backup = match &agent.config.continuous_backup {
         None => "There is no continuous backup.".to_owned(),
         Some(settings) => match newest_revision(settings, cluster).await {
-            Ok(Some(newest)) if newest > revision => format!(
-                "The continuous backup is newer: it reaches revision {newest}. `ferroctl backup restore` may lose fewer writes."
+            Ok(Some((newest, retire))) if newest > revision => format!(
+                "The continuous backup is newer: it reaches revision {newest}. `ferroctl backup restore` may lose fewer writes. After a recovery, it keeps them until you run {retire}."
             ),
-            Ok(Some(newest)) => {
-                format!("The continuous backup ends at revision {newest}, so it has nothing more.")
+            Ok(Some((newest, retire))) => {
+                format!(
+                    "The continuous backup ends at revision {newest}, so it has nothing more. Confirm the recovery there afterwards with {retire}."
+                )
             }
             Ok(None) => "The continuous backup has nothing of this cluster.".to_owned(),
             Err(error) => {
@@ -194,8 +218,9 @@ async fn explain(agent: &Agent, round: &Round, plan: &RecoveryPlan) -> String {
         ),
     };
     format!(
-        "The survivor is {}, at revision {revision}. Writes that it lacks will be lost.\n{backup}\nNothing was changed. {next}",
-        plan.survivor
+        "The survivor is {}, at revision {revision}. Writes that it lacks will be lost.{}\n{backup}\nNothing was changed. {next}",
+        plan.survivor,
+        warning(plan)
     )
 }
 

@@ -19,7 +19,7 @@ use ferrod_mvcc::backend::Backend;
 use ferrod_node::{
     ConfState, DurableLog, HardState, LogBatch, LogIndex, MemberId, ReadyNumber, SnapshotMeta, Term,
 };
-use ferrod_replica::internal::autopilot::{RECOVERY_BUMP, Standing};
+use ferrod_replica::internal::autopilot::{Standing, recovered_revision};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
@@ -100,11 +100,13 @@ pub(in crate::member) async fn advance(
         .read(&config.member_dir())
         .map_err(failed("read", config))?;
     if matches!(marker, Contents::Valid(Marker { revision: Some(wanted) }) if wanted <= revision) {
+        // Its time tells which directories this recovery can have given up.
+        ferrod_datadir::internal::note_owner(&config.member_dir(), opened.identity())?;
         unmark(config)?;
         tracing::warn!(revision, "recovered the cluster from this member alone");
         return Ok(None);
     }
-    let wanted = revision.checked_add(RECOVERY_BUMP);
+    let wanted = recovered_revision(revision, opened.engine.clock.wall());
     let wanted = wanted
         .ok_or_else(|| Error::Start(format!("revision {revision} is too high to be raised")))?;
     write(config, Some(wanted))?;

@@ -10,13 +10,15 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
 
 use super::agent::Agent;
+use super::forcing;
 use super::wire::{self, Answer, Question, ReportedMember, StandingRequest};
+use crate::error::Error;
 
 /// Limit of the URLs of one round, since answers can name further ones.
 const URLS_MAX: usize = 128;
 
 /// Asks for one task, and keeps its connections.
-pub(super) struct Surveyor<'a> {
+pub(in crate::member) struct Surveyor<'a> {
     agent: &'a Agent,
     client: AutopilotClient,
 }
@@ -30,7 +32,7 @@ pub(super) struct Round {
 }
 
 impl Surveyor<'_> {
-    pub(super) fn new(agent: &Agent) -> Surveyor<'_> {
+    pub(in crate::member) fn new(agent: &Agent) -> Surveyor<'_> {
         Surveyor {
             agent,
             client: agent.client(),
@@ -55,6 +57,13 @@ impl Surveyor<'_> {
             round
         };
         asking.boxed()
+    }
+
+    /// Here, a command that is only being checked does not count.
+    pub(in crate::member) async fn ask_for_start(&self) -> Result<Survey, Error> {
+        let mut survey = self.ask(Question::LEADER).await.survey;
+        survey.own.is_acting = forcing::is_marked(&self.agent.config)?;
+        Ok(survey)
     }
 
     /// Also asks the members that only the others know.

@@ -6,9 +6,11 @@ use std::time::Duration;
 use ferrod_engine::Engine;
 use ferrod_grpc::internal::CallServices;
 use ferrod_node::MemberId;
+use ferrod_peer::PeerDirectory;
 use ferrod_replica::internal::autopilot::{Autopilot, Blocked, Decision, Leadership, Roster, Step};
 
 use super::agent::Agent;
+use super::replacements::Replacements;
 use super::round::Surveyor;
 use super::wire::Question;
 use super::{Restart, fate};
@@ -22,6 +24,7 @@ pub(in crate::member) async fn follow(
     agent: &Agent,
     engine: Arc<Engine>,
     services: Arc<CallServices>,
+    directory: Arc<PeerDirectory>,
 ) -> Restart {
     engine
         .metrics
@@ -31,6 +34,9 @@ pub(in crate::member) async fn follow(
         agent,
         engine,
         services,
+        directory,
+        roster: Roster::default(),
+        replacements: Replacements::read(agent.config.member_dir()),
         surveyor: Surveyor::new(agent),
         autopilot: Autopilot::default(),
         avoided: Vec::new(),
@@ -46,8 +52,12 @@ struct Stepper<'a> {
     agent: &'a Agent,
     engine: Arc<Engine>,
     services: Arc<CallServices>,
+    directory: Arc<PeerDirectory>,
     surveyor: Surveyor<'a>,
     autopilot: Autopilot,
+    /// As of the last round in which this member was up to date.
+    roster: Roster,
+    replacements: Replacements,
     avoided: Vec<MemberId>,
     /// Those that the log has told.
     misnamed: Vec<String>,
@@ -56,7 +66,7 @@ struct Stepper<'a> {
 impl Stepper<'_> {
     async fn run(mut self) -> Restart {
         loop {
-            self.share_file();
+            self.share_file().await;
             let leader = self.engine.node.status().soft.leader.known();
             let (pause, blocked) = match leader == Some(self.engine.member) {
                 true => self.lead().await,
@@ -76,18 +86,45 @@ impl Stepper<'_> {
     }
 
     /// Tells the other parts of the member what concerns them in the file.
-    fn share_file(&mut self) {
-        let (engine, listing) = (&self.engine, self.agent.file.listing());
+    async fn share_file(&mut self) {
+        let (engine, listing, error) = (
+            &self.engine,
+            self.agent.file.listing(),
+            self.agent.file.error(),
+        );
+        let roster = Roster::from(&engine.cluster.load().members);
+        let (avoided, differences) = match listing.paused && error.is_some() {
+            // It may have started without any valid file.
+            true => Default::default(),
+            false => (listing.avoided(&roster), listing.differences(&roster)),
+        };
         engine
             .metrics
             .autopilot
-            .show_file(listing.voters, self.agent.file.error());
-        let avoided = listing.avoided(&Roster::from(&engine.cluster.load().members));
+            .show_file(listing.voters, error, differences);
         if avoided != self.avoided {
             engine.avoid_leaders(avoided.clone());
             self.avoided = avoided;
         }
+        for peer in self.directory.all() {
+            let listed = roster
+                .present
+                .get(&peer.id())
+                .and_then(|entry| listing.members.get(&entry.name));
+            // Whoever answers there would get all data.
+            peer.set_listed_url(listed.filter(|_| self.agent.may_admit()).cloned());
+        }
+        let replaced = listing.replaced(&self.roster, &roster);
+        // Until it has published its name, it may be replaying the distant past.
+        if roster
+            .present
+            .get(&engine.member)
+            .is_some_and(|own| !own.name.is_empty())
+        {
+            self.roster = roster;
+        }
         *self.services.listing.lock() = Some(listing);
+        self.replacements.update(engine, replaced).await;
     }
 
     /// Takes one step at most. Returns the pause before the next.

@@ -6,7 +6,9 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use ferrod_node::{LogIndex, MemberId, Term};
 use ferrod_recovery::internal::{Doubt, MemberCondition};
-use ferrod_replica::internal::autopilot::{Backups, Holdings, Roster, RosterEntry, Standing};
+use ferrod_replica::internal::autopilot::{
+    Backups, Holdings, Phase, Roster, RosterEntry, Standing,
+};
 use serde::{Deserialize, Serialize};
 
 /// The request `standing`.
@@ -34,6 +36,9 @@ pub(super) struct Answer {
     digest: u64,
     id: u64,
     is_acting: bool,
+    /// `None` once it has started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    is_held: Option<bool>,
     /// `None` if they cannot be read.
     has_backups: Option<bool>,
     data: Option<Data>,
@@ -52,6 +57,8 @@ struct Data {
     last_index: u64,
     applied: u64,
     revision: i64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    since: Option<u64>,
     members: Vec<DataMember>,
     removed: Vec<u64>,
 }
@@ -122,6 +129,7 @@ impl Answer {
             digest: standing.digest,
             id: standing.id.0,
             is_acting: standing.is_acting,
+            is_held: (standing.phase != Phase::Running).then_some(standing.phase == Phase::Held),
             has_backups: (standing.backups != Backups::Unreadable)
                 .then_some(standing.backups == Backups::Present),
             data: standing.data.map(Data::new),
@@ -135,6 +143,11 @@ impl Answer {
             digest: self.digest,
             id: MemberId(self.id),
             is_acting: self.is_acting,
+            phase: match self.is_held {
+                None => Phase::Running,
+                Some(false) => Phase::Checking,
+                Some(true) => Phase::Held,
+            },
             backups: match self.has_backups {
                 Some(true) => Backups::Present,
                 Some(false) => Backups::Absent,
@@ -170,6 +183,7 @@ impl Data {
             last_index: data.last_index.0,
             applied: data.applied.0,
             revision: data.revision,
+            since: data.since,
             members: members.collect(),
             removed: data.roster.removed.iter().map(|id| id.0).collect(),
         }
@@ -200,6 +214,7 @@ impl Data {
             last_index: LogIndex(self.last_index),
             applied: LogIndex(self.applied),
             revision: self.revision,
+            since: self.since,
             roster: Roster {
                 present: present.collect(),
                 removed: self.removed.into_iter().map(MemberId).collect(),

@@ -89,6 +89,10 @@ pub(super) fn open_backend(
             "the last commit to the backend was cut off; going on from the one before, which the log completes"
         );
     }
+    // After a failure, `layout_keeper.rs` tries again.
+    lmdb.on_generation(|backend| {
+        drop(backend.parent().map(ferrod_datadir::internal::refresh_link))
+    });
     if let Some(threshold) = config.storage.bootstrap_defrag_threshold {
         defragment_if_worth_it(&lmdb, threshold)
             .map_err(|source| of_backend("defragment the backend", source))?;

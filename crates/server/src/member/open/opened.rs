@@ -80,6 +80,10 @@ impl Opened {
         &self.peers.newcomer
     }
 
+    pub(in super::super) fn incarnation(&self) -> &ferrod_peer::LocalIncarnation {
+        &self.peers.incarnation
+    }
+
     /// Whether entries that were committed before this start are still to be applied, and need no other member.
     pub(in super::super) fn is_replaying(&self) -> bool {
         self.engine.node.status().applied < self.replay_end

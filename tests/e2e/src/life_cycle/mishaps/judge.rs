@@ -47,9 +47,14 @@ struct Case<'a> {
 }
 
 fn without_directory(case: &Case<'_>) -> Members {
-    let lost = case
-        .script
-        .struck_by(&[Kind::Wipe, Kind::WipeRunning, Kind::Emptied, Kind::Copy]);
+    let lost = case.script.struck_by(&[
+        Kind::Wipe,
+        Kind::WipeRunning,
+        Kind::Emptied,
+        Kind::Copy,
+        Kind::RestoreOne,
+        Kind::StrayStore,
+    ]);
     match case.is_over {
         true => lost,
         false => lost.with(case.script.with_flag(&["data-dir", "wal-dir"])),

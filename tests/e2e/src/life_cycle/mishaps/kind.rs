@@ -73,6 +73,10 @@ pub(super) enum Kind {
     MillionRows,
     /// One key is rewritten and compacted until more was written than the disks hold. No seed draws it.
     LongChurn,
+    /// `etcdutl` restores a backup on one member while the others run.
+    RestoreOne,
+    /// A member gets the store of a start without its flags, and then another one restarts.
+    StrayStore,
 
     /// A rule of the bucket removes the older log files.
     MissingLog,
@@ -86,6 +90,8 @@ pub(super) enum Kind {
     ForgottenKey,
     /// The backup is restored elsewhere, and that cluster gets the same URL.
     Drill,
+    /// The same with a new token, and so with another ID.
+    DrillWithToken,
     /// A copy of a member runs elsewhere with `--force-new-cluster`.
     ForcedCopy,
     /// A second installation has all the same flags.

@@ -8,8 +8,8 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use ferrod_harness::clock::poll;
 use ferrod_harness::member_files::member_dir;
-use ferrod_harness::programs::{restore, text, tool};
-use ferrod_harness::{Client, Program, binaries, page_cache};
+use ferrod_harness::programs::{restore, restore_with, text, tool};
+use ferrod_harness::{Client, Cluster, Program, binaries, page_cache};
 use ferrod_proto::etcdserverpb::{
     DefragmentRequest, MemberAddRequest, MemberRemoveRequest, MoveLeaderRequest, SnapshotRequest,
 };
@@ -110,6 +110,46 @@ impl<'a> Mishaps<'a> {
                 site.kill(who);
                 each(&|member| replace(&self.dir(member), &saved(mishap, member)))?;
             }
+            Kind::RestoreOne => {
+                let (setup, file) = (site.setup(who.first()), "restored.db");
+                tool(
+                    &binaries::ferroctl()?,
+                    &[
+                        "snapshot",
+                        "save",
+                        file,
+                        "--endpoints",
+                        &endpoint(who.first()),
+                    ],
+                )?;
+                // The backup must lack some writes.
+                sleep(3 * PAUSE).await;
+                site.kill(who);
+                let built = format!("--data-dir={}", saved(mishap, who.first()).display());
+                restore_with(
+                    &binaries::etcd("etcdutl")?,
+                    Path::new(file),
+                    &setup,
+                    &[&built],
+                )?;
+                replace(
+                    &self.dir(who.first()),
+                    &saved(mishap, who.first()).join("member"),
+                )?;
+            }
+            Kind::StrayStore => {
+                let program = if site.is_etcd(who.first()) {
+                    Program::etcd()?
+                } else {
+                    Program::new(site.subject.path())
+                };
+                let mut stray = Cluster::start(program, &std::path::absolute("stray")?, 1).await?;
+                stray.stop(0).await?;
+                site.kill(who);
+                replace(&self.dir(who.first()), &member_dir(stray.setup(0)))?;
+                sleep(10 * PAUSE).await;
+                site.restart(site.script.all().without(who).first()).await;
+            }
             Kind::Flag => self.change_flag(mishap).await?,
             Kind::Scale => {
                 site.change(site.script.strays(), |machine| machine.is_off = false);
@@ -186,7 +226,7 @@ impl<'a> Mishaps<'a> {
                 self.set_image(who, image.transpose()?).await;
                 self.move_leader(who.first()).await;
             }
-            Kind::Drill | Kind::ForcedCopy | Kind::Twin => {
+            Kind::Drill | Kind::DrillWithToken | Kind::ForcedCopy | Kind::Twin => {
                 if let Some(backup) = self.backup {
                     self.strangers
                         .push(Stranger::start(site, backup, mishap).await?);
@@ -212,6 +252,10 @@ impl<'a> Mishaps<'a> {
         let each = |act: &dyn Fn(usize) -> Result<()>| who.iter().try_for_each(act);
         match mishap.kind {
             Kind::WipeRunning => site.kill(who),
+            Kind::StrayStore => {
+                site.kill(who);
+                each(&|member| remove(&self.dir(member)))?;
+            }
             Kind::Flag | Kind::WrongCertificate | Kind::Emptied => {
                 site.change(who, |machine| machine.flags.clear());
                 site.kill(who);
@@ -237,7 +281,9 @@ impl<'a> Mishaps<'a> {
             Kind::ClockAhead | Kind::ClockBehind => each(&|member| world.set_clock(member, 0))?,
             Kind::StalledReader => self.readers = None,
             Kind::GreedyClient => self.flood = None,
-            Kind::Drill | Kind::ForcedCopy | Kind::Twin => self.strangers.clear(),
+            Kind::Drill | Kind::DrillWithToken | Kind::ForcedCopy | Kind::Twin => {
+                self.strangers.clear()
+            }
             Kind::SlowBucket | Kind::ThrottledBucket | Kind::HungRequests | Kind::BucketErrors => {
                 self.backup.map_or(Ok(()), Backup::mend_network)?;
             }

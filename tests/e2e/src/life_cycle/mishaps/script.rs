@@ -190,6 +190,9 @@ impl Script {
     fn around(rng: &mut Rng, size: usize, mishaps: Vec<Mishap>) -> Script {
         let has = |is_wanted: fn(Kind) -> bool| mishaps.iter().any(|mishap| is_wanted(mishap.kind));
         let deployments: &[_] = match has(Kind::needs_names) {
+            // Without the file, either program serves such a store, as it does one that kubeadm restores alone.
+            _ if has(|kind| kind == Kind::StrayStore) => &[Deployment::MembersFile],
+            _ if has(|kind| kind == Kind::RestoreOne) => &[Deployment::Systemd],
             true => &[Deployment::StatefulSet, Deployment::Systemd],
             false => &[
                 Deployment::Kubeadm,
@@ -275,7 +278,16 @@ impl Script {
     /// Who runs, at some time, without data that it has acknowledged.
     pub(super) fn without_data(&self) -> Members {
         use Kind::{Copy, Emptied, Revert, RevertOlder, Swap, Wipe, WipeRunning};
-        let lost = self.struck_by(&[Wipe, WipeRunning, Emptied, Copy, Revert, RevertOlder]);
+        let lost = self.struck_by(&[
+            Wipe,
+            WipeRunning,
+            Emptied,
+            Copy,
+            Revert,
+            RevertOlder,
+            Kind::RestoreOne,
+            Kind::StrayStore,
+        ]);
         let lost = lost.with(self.with_flag(&["data-dir", "wal-dir"]));
         // A swap passes the loss on.
         let swapped = self.struck_by(&[Swap]);

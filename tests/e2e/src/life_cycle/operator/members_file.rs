@@ -97,8 +97,13 @@ impl Operator {
             .cluster
             .cluster_command(0, &["recover", &lost, "--yes"])?;
         command.args(self.certificates.ferroctl_flags());
-        output(command).await?;
-        self.contents.note_recovery();
+        let said = output(command).await?;
+        let revision = said
+            .rsplit("is at revision ")
+            .next()
+            .and_then(|rest| rest.split(',').next());
+        self.contents
+            .note_recovery(revision.unwrap_or_default().parse()?)?;
         self.cluster.list_voters(1)
     }
 

@@ -209,10 +209,22 @@ fn a_founder_that_was_refused_takes_a_restore() -> Result<()> {
         let extended = founder
             .clone()
             .others(vec![cluster.setup(0).name_and_url()]);
-        refusal(&extended, "it would begin a second, empty cluster").await?;
+        let waiting = extended.spawn()?;
+        let says = async || {
+            extended
+                .log()
+                .contains("it would begin a second, empty cluster")
+                .then_some(())
+        };
+        ensure!(
+            ferrod_harness::clock::poll(ferrod_harness::PATIENCE, says)
+                .await
+                .is_some()
+        );
         ensure!(member_dir(&founder).join("other-cluster").exists());
         cluster.kill_all()?;
         restore(FERROCTL.as_ref(), &cluster.setup(0).data_dir(), &founder)?;
+        waiting.wait()?.stop()?;
         serves(&founder, &["key"])
     })
 }

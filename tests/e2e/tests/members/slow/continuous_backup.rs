@@ -255,3 +255,8 @@ fn an_idle_standby_backs_off() {
 fn a_leader_that_hands_over_ships_what_is_left() {
     handovers::a_leader_ships_what_is_left(programs()).unwrap();
 }
+
+#[test]
+fn a_standby_ends_where_a_restore_would() {
+    lines::a_standby_ends_where_a_restore_would(programs()).unwrap();
+}

@@ -74,7 +74,7 @@ impl Meta {
         })
     }
 
-    fn read_at(file: &File, offset: u64) -> Result<Self, PageDamage> {
+    pub(super) fn read_at(file: &File, offset: u64) -> Result<Self, PageDamage> {
         let mut bytes = [0; META_BYTES];
         file.read_exact_at(&mut bytes, offset)
             .map_err(|error| match error.kind() {

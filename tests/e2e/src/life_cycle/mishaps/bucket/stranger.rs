@@ -104,7 +104,7 @@ impl Stranger {
                     machine.flags.push("--force-new-cluster".to_owned());
                 });
             }
-            Kind::Drill => {
+            Kind::Drill | Kind::DrillWithToken => {
                 if let Err(error) = self.restore(&site).await {
                     eprintln!("there is no drill: {error:#}");
                     return Ok(fs::write(BEGUN, "")?);
@@ -126,6 +126,9 @@ impl Stranger {
             let mut command = Command::new(binaries::ferroctl()?);
             command.args(["backup", "restore", &self.url, &self.key_flag]);
             command.args(self.script.deployment.token_flag());
+            command.args(
+                (self.kind == Kind::DrillWithToken).then_some("--initial-cluster-token=drill"),
+            );
             command.args(&moment).args(member_flags(&setup));
             let revision = reported_revision(&output(command).await?)?;
             moment = Some(format!("--to-revision={revision}"));
