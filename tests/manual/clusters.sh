@@ -46,6 +46,8 @@ refuses 'curl:' ask --cacert /etc/ferrod/peer-ca.pem "${admin[@]}" https://10.0.
 await grep 'rejected connection on peer endpoint' "$MACHINE/journal"
 
 refuses 'does not list' at 1 member add m4 --peer-urls=https://10.0.0.4:2380
+await is_shipped
+start_standby
 configure 4 ETCD_BACKUP_URL=file:///var/backups/bucket
 for host in 1 2 3 4; do
   on "$host"
@@ -64,27 +66,48 @@ test -d /var/lib/ferrod/member.removed-1/db
 split_page "$REPOSITORY/docs/disaster.md" "$SCRATCH/disaster"
 BLOCKS=$SCRATCH/disaster
 sed -i s/m1,m2/m3,m4/ "$(find_block --lost=)"
-for host in 1 3 4; do
-  machine "$host"
-  systemctl stop ferrod
-done
-BLOCKS='' on 2
-block 'recover --endpoints' >plan
-prints '--lost=m3,m4 --yes' cat plan
-block '--lost='
-at 2 put after recovery
-BUCKET=file:///var/backups/bucket
-is_shipped() { ferroctl backup verify "$BUCKET" | grep 'revision 1000000003 '; }
-await is_shipped
+systemctl stop ferrod
 
-for host in 2 3 4; do
-  BLOCKS='' on "$host"
+# on_hosts COMMAND HOST...: ends on m2.
+on_hosts() {
+  local host
+  for host in "${@:2}"; do
+    BLOCKS='' on "$host"
+    $1
+  done
+  BLOCKS='' on 2
+}
+
+start_empty() {
   systemctl stop ferrod
   rm -r /var/lib/ferrod/member
   systemctl start --no-block ferrod
-done
-refuses '--ignore-backups' ferroctl cluster init --endpoints="https://$ADDRESS:2380"
-# shellcheck disable=SC2034 # The block reads them.
-DATA_DIR=/var/lib/ferrod MOMENT=''
-block 'restored-'
-for host in 2 3 4; do await has_greeting "$host"; done
+}
+
+recover() {
+  on_hosts 'systemctl stop ferrod' 3 4
+  block 'recover --endpoints' >plan
+  prints '--lost=m3,m4 --yes' cat plan
+  prints 'ferroctl backup retire' cat plan
+  block '--lost='
+  at 2 put after recovery
+  confirm_restore
+  on_hosts start_empty 3
+  on_hosts 'systemctl start --no-block ferrod' 4
+  await has_voters m2 m3 m4
+}
+
+restore_on_one() {
+  # shellcheck disable=SC2034 # The block reads them.
+  local BUCKET=$BACKUP_URL DATA_DIR=/var/lib/ferrod MOMENT=''
+  on_hosts 'systemctl stop ferrod' 2 3 4
+  on_hosts start_empty 2 3 4
+  refuses '--ignore-backups' ferroctl cluster init --endpoints="https://$ADDRESS:2380"
+  block 'restored-'
+  for host in 2 3 4; do await has_greeting "$host"; done
+  await is_shipped
+  refuses 'ferroctl backup retire' ferroctl backup verify "$BUCKET"
+  confirm_restore
+}
+
+repeat recover restore_on_one

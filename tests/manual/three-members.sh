@@ -57,3 +57,40 @@ set_up_cluster() {
   await ferroctl --endpoints="$ENDPOINTS" endpoint health
   block 'put greeting'
 }
+
+BACKUP_URL=file:///var/backups/bucket
+
+# field NAME: of the response header, on the present machine.
+field() { at "${ADDRESS##*.}" get greeting --write-out=fields | sed -n "s/^\"$1\" : //p"; }
+own_id() { printf %x "$(field ClusterID)"; }
+is_shipped() { ferroctl backup list "$BACKUP_URL" --cluster-id="$(own_id)" | tail -1 | grep "to revision $(field Revision) at"; }
+
+start_standby() {
+  ferroctl backup restore "$BACKUP_URL" --follow --data-dir="$SCRATCH/standby" &>"$SCRATCH/standby.log" &
+  STANDBY=$!
+  await grep 'Following from' "$SCRATCH/standby.log"
+}
+
+# Step 5 of disaster.md for each other history. Then the daily check and a failover must have the present state.
+confirm_restore() {
+  local GONE BUCKET=$BACKUP_URL
+  await is_shipped
+  # shellcheck disable=SC2034 # The block reads it.
+  while read -r GONE; do block 'backup retire'; done < <(ferroctl backup list "$BUCKET" --write-out=json | jq -r --arg id "$(own_id)" '
+    .windows | . - [map(select(.cluster == $id)) | last] | .[] | select(.state != "continued")
+    | "--cluster-id \(.cluster) --generation \(.generation)"')
+  block "ferroctl backup verify \"\$BUCKET\"" &>verified
+  prints "Verified revision $(field Revision) at" head -1 verified
+  kill "$STANDBY"
+  wait "$STANDBY" || fail "the failover fails: $(<"$SCRATCH/standby.log")"
+  prints "Restored revision $(field Revision) at" cat "$SCRATCH/standby.log"
+  start_standby
+}
+
+# repeat RECIPE...: runs each $ROUNDS times in a row.
+repeat() {
+  local recipe
+  for recipe; do
+    for _ in $(seq "${ROUNDS:-1}"); do "$recipe"; done
+  done
+}
