@@ -29,7 +29,7 @@ pub(crate) fn repair(
             files.remove(unused.seq)?;
         } else {
             // The file is kept for reuse, because a full disk may have no other space.
-            files.dispose(&[unused.seq])?;
+            files.recycle(unused.seq)?;
         }
     }
     let end = &scan.end;

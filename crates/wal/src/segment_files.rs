@@ -138,17 +138,24 @@ impl SegmentFiles {
     }
 
     /// Removes a segment, or keeps its file for reuse if that is useful.
-    ///
-    /// This is durable when it returns: a crash must not bring back a segment while a later one
-    /// stays deleted.
     fn dispose_one(&mut self, seq: SegmentSeq) -> Result<(), Error> {
-        let path = self.dir.join(seq.file_name());
         // One free file lets the log go on when the disk is full. Further ones only save time.
         let available = self.disk.available_bytes(&self.dir).unwrap_or(u64::MAX);
         let is_short = available / 4 < self.options.segment_bytes;
         let is_outgrown = self.options.segment_len(seq) < self.options.segment_bytes;
-        let is_surplus = !self.free.is_empty() && (is_short || is_outgrown);
-        if is_surplus || self.free.len() >= self.options.recycled_max {
+        if !self.free.is_empty() && (is_short || is_outgrown) {
+            return self.remove(seq);
+        }
+        self.recycle(seq)
+    }
+
+    /// Keeps the file of a segment for reuse, up to the limit of the options.
+    ///
+    /// This is durable when it returns: a crash must not bring back a segment while a later one
+    /// stays deleted.
+    pub(crate) fn recycle(&mut self, seq: SegmentSeq) -> Result<(), Error> {
+        let path = self.dir.join(seq.file_name());
+        if self.free.len() >= self.options.recycled_max {
             self.unlink(&path)?;
         } else {
             let free = self.dir.join(format!("{:016x}{FREE_SUFFIX}", seq.0));
@@ -163,13 +170,13 @@ impl SegmentFiles {
         self.sync_dir()
     }
 
-    /// Removes a segment that was never used, durably.
+    /// Removes a segment, durably.
     pub(crate) fn remove(&mut self, seq: SegmentSeq) -> Result<(), Error> {
         self.unlink(&self.dir.join(seq.file_name()))?;
         self.sync_dir()
     }
 
-    pub(crate) fn dispose(&mut self, seqs: &[SegmentSeq]) -> Result<(), Error> {
+    fn dispose(&mut self, seqs: &[SegmentSeq]) -> Result<(), Error> {
         seqs.iter().try_for_each(|&seq| self.dispose_one(seq))
     }
 

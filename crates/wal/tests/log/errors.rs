@@ -3,7 +3,8 @@
 use std::io::ErrorKind;
 
 use ferrod_env::sim::{DiskCall, FaultEffect, Loss, SimDisk, When};
-use ferrod_wal::{Batch, Error, Space, Wal};
+use ferrod_env::{Disk, OpenMode};
+use ferrod_wal::{Batch, Error, Space, Wal, WalOptions};
 
 use crate::model::{Caller, ENTRY, IDENTITY, Promises, dir, options};
 
@@ -100,6 +101,24 @@ fn an_error_on_a_full_disk_is_reported() {
     caller.wal.retry_space();
     assert_eq!(caller.wal.space(), Space::Enough);
     assert!(matches!(caller.append(1, 100), Err(Error::Io { .. })));
+}
+
+/// On a full disk, other programs would take the space before the log gets it back.
+///
+/// covers: D-11
+#[test]
+fn a_start_keeps_the_file_of_the_next_segment() {
+    let disk = SimDisk::new(1);
+    let mut caller = Caller::create(&disk, Promises::default()).unwrap();
+    caller.append(1, 100).unwrap();
+    caller.sync().unwrap();
+    drop(caller);
+    let too_small = dir().join("0000000000000000.free");
+    disk.open(&too_small, OpenMode::CreateNew).unwrap();
+
+    Wal::open(disk.clone(), dir(), WalOptions::default(), Some(IDENTITY)).unwrap();
+    let names = disk.list(dir()).unwrap();
+    assert!(names.contains(&"0000000000000002.free".into()), "{names:?}");
 }
 
 /// covers: D-11
