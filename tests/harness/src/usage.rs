@@ -114,7 +114,8 @@ pub fn disk_use(dir: &Path, skip: &str) -> Result<u64> {
                 total += disk_use(&entry.path(), skip)?;
             }
         } else {
-            total += meta.blocks() * 512;
+            // `member/snap/db` is a second name of the database.
+            total += meta.blocks() * 512 / meta.nlink().max(1);
         }
     }
     Ok(total)

@@ -196,6 +196,8 @@ impl ConvertingOperator<'_> {
         let setup = self.cluster.setup(member);
         let is_guarded = setup.data_dir().join(layout::CONVERSION_GUARD).exists();
         let database = layout::etcd_database(&member_dir(setup));
-        !is_guarded && database.is_file() && !ferrod_datadir::internal::is_placeholder(&database)
+        let is_ours = ferrod_datadir::internal::is_placeholder(&database)
+            || ferrod_datadir::internal::has_layout_2(&member_dir(setup));
+        !is_guarded && database.is_file() && !is_ours
     }
 }
