@@ -326,7 +326,11 @@ impl Runs<'_> {
         }
         match served {
             Ok(RunEnd::Stop(ended)) => service.stop(ended).await?,
-            Ok(RunEnd::Restart(_)) => service.leave().await?,
+            Ok(RunEnd::Restart(_)) => match service.leave().await {
+                // The error repeats why it has yielded, which the next start deals with.
+                Err(Error::Fatal(_)) if has_yielded() => {}
+                left => left?,
+            },
             Err(_) if self.host.is_process() => {}
             // A program goes on, so the threads must end before the directory is unlocked.
             Err(_) => drop(service.close().await),
