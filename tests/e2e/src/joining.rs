@@ -275,7 +275,8 @@ fn a_member_that_cannot_be_called_joins(ferrod: &Path) -> Result<()> {
 
 fn members_take_entries_beyond_their_own_request_limit(ferrod: &Path) -> Result<()> {
     run_test(async |folder| {
-        let mut cluster = Cluster::new(ferrod, folder, 2)?;
+        // A leader hands over if it needs longer than this timeout to write an entry.
+        let mut cluster = Cluster::new(program(ferrod).flag("--election-timeout=3000"), folder, 2)?;
         cluster.configure(|member, setup| match member {
             0 => setup.flag("--max-request-bytes=10485760"),
             _ => setup,

@@ -150,18 +150,15 @@ async fn goes_on_with(mut cluster: Cluster, survivor: usize) -> Result<()> {
 fn scripts_find_etcds_database_and_a_copy_of_the_placeholder_is_no_backup() -> Result<()> {
     run_test(async |folder| {
         // Without its third member, the cluster stays at level 1. The flag keeps layout 1.
-        let mut cluster = Cluster::new(
-            Program::new(*FERROD).flag("--max-cluster-level=5"),
-            folder,
-            3,
-        )?;
+        let program = Program::new(*FERROD).flag("--max-cluster-level=5");
+        let mut cluster = Cluster::new(program.clone(), folder, 3)?;
         cluster.spawn(1)?;
         cluster.restart(0).await?;
         cluster.put(0, "key", "value").await?;
         cluster.kill_all()?;
         looks_used(cluster.setup(0))?;
         let database = member_dir(cluster.setup(0)).join("snap/db");
-        let new = Setup::new(Program::new(*FERROD), &folder.join("new"))?;
+        let new = Setup::new(program, &folder.join("new"))?;
         fs::copy(&database, folder.join("copy"))?;
         for command in [
             "snapshot status",

@@ -83,8 +83,9 @@ fn a_renewal_waits_only_for_the_entries_of_its_lease() {
 fn long_responses_are_whole() {
     const KEYS: usize = 10_000;
     run_test(async |folder| {
-        let cluster =
-            Cluster::start(Program::new(*FERROD).flag("--max-txn-ops=10000"), folder, 1).await?;
+        // The timeout of requests follows that of elections.
+        let program = Program::new(*FERROD).flag("--election-timeout=10000");
+        let cluster = Cluster::start(program.flag("--max-txn-ops=10000"), folder, 1).await?;
         let client = cluster.client(0).await?;
         grant(&client, 1).await?;
         let put = |number| RequestOp {
